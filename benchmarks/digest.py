@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from benchmarks.cases import chains
+from benchmarks.cases import chains, many
 from benchmarks.cases.store import PUT_READ
 from benchmarks.chosen import ours, row
 from benchmarks.table import figure_text
@@ -40,7 +40,7 @@ LINES: tuple[tuple[str, tuple[str, ...], dict[str, str]], ...] = (
     (
         "map",
         ("map over 2,000 elements", "map over 500 elements"),
-        {"ProcessPoolExecutor in chunks": PROCESSES},
+        {"this project by `imap`": many.BY_IMAP, "ProcessPoolExecutor in chunks": PROCESSES},
     ),
     (
         "`put` of 8 bytes, a new key each time; the store is not waited for",

@@ -105,6 +105,10 @@ class Programs(Runtime):
         fetch, given = self._function("fetch", programs.fetch), programs.waits_of(count, every, seconds)
         return timed(lambda: self.cb.gather(fetch.map(given)), expect=given, before=self.restart)
 
+    def streamed_waits(self, count: int, every: int, seconds: float) -> Probe:
+        fetch, given = self._function("fetch", programs.fetch), programs.waits_of(count, every, seconds)
+        return timed(lambda: list(fetch.imap(given)), expect=given, before=self.restart)
+
     def waits_in_rounds(self, rounds: int, count: int, seconds: float) -> Probe:
         fetch, given = self._function("fetch", programs.fetch), [seconds] * count
 

@@ -338,6 +338,17 @@ class Cloudburst(Programs, State, Data, Deaths, Notebook):
         length, files = self._function("len", len), work.files(count, size)
         return timed(lambda: self.cb.gather(length.map(files)), expect=[size] * count, each=count)
 
+    def streamed(self, count: int) -> Probe:
+        return timed(lambda: list(self.same.imap(range(count))), expect=list(range(count)), each=count)
+
+    def streamed_files(self, count: int, size: int) -> Probe:
+        length, files = self._function("len", len), work.files(count, size)
+        return timed(lambda: list(length.imap(files)), expect=[size] * count, each=count)
+
+    def streamed_even(self, count: int, *seconds: float) -> Probe:
+        compute, given = self._function("compute", work.compute), [*seconds] * count
+        return timed(lambda: list(compute.imap(given)), expect=given)
+
     def mapped_in_session(self, count: int) -> Probe:
         def once() -> Any:
             with self.cb.session("dsc"):

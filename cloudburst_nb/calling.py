@@ -35,7 +35,7 @@ from cloudburst_runtime.anna.results import result_key
 from cloudburst_runtime.client.calls import OwnedCall, is_common, is_plain
 from cloudburst_runtime.errors import check_name
 from cloudburst_runtime.lattices import LWW
-from cloudburst_runtime.messages import Ref
+from cloudburst_runtime.messages import Args, Ref
 from cloudburst_runtime.seconds import limit
 from cloudburst_runtime.series import Series
 from cloudburst_runtime.shell.clock import now_ms
@@ -177,6 +177,19 @@ class Caller(Connection):
         shell.submit(call, future)
         return future
 
+    def _call_outside(self, name: str, args: Args | tuple[Any, ...]) -> CloudburstFuture:
+        """The same of a function, in no session; its arguments are encoded, unless futures are among them."""
+        number, now = self._shell.begin("function", name), now_ms()
+        call = OwnedCall(number, "function", name, {}, True, True, submitted=now)
+        packed = call.args[None] = (
+            args if isinstance(args, Args) else with_futures(self, name, args, {}, call)
+        )
+        future = CloudburstFuture(self, number, name, _NO_NODES, now)
+        if packed.refs:
+            call.refs = future._refs = keys_of(packed.refs)
+        self._shell.submit(call, future)
+        return future
+
     def _make_in(self, session: ClientSession, call: OwnedCall, level: str | None = None) -> None:
         """A call is made in this session, now; perhaps at a level of its own."""
         call.level, call.session = level or session.level, session
@@ -205,11 +218,11 @@ class Caller(Connection):
         """Each row is encoded before the next is drawn: it may be the same array with other numbers in it."""
         rows: Iterable[tuple[Any, ...]] = zip(*iterables, strict=False)
         session = ENTERED.get() and current(self)
-        if (session and session.level == "atomic") or not all(map(_is_at_hand, iterables)):
+        if (session and session.level == "atomic") or not all(map(is_at_hand, iterables)):
             return [self._call_plain("function", name, row, {}, _NO_NODES) for row in rows]
         futures: list[CloudburstFuture] = []
         series = Series()
-        count, total = TOGETHER_MIN, _rows_in(iterables)
+        count, total = TOGETHER_MIN, rows_in(iterables)
         first = list(islice(rows, 1))
         rows = chain(first, rows)
         with unchanging(chain(*first)):
@@ -432,7 +445,7 @@ def _retries(retries: int | None) -> int | None:
     raise ValueError(f"retries is a number of attempts, from 0 to {RETRIES_MAX}; not {retries!r:.80}")
 
 
-def _rows_in(iterables: Sequence[Any]) -> int:
+def rows_in(iterables: Sequence[Any]) -> int:
     """How many these make at most; 0 if none has a length."""
     lengths = []
     for items in iterables:
@@ -441,6 +454,6 @@ def _rows_in(iterables: Sequence[Any]) -> int:
     return min(lengths, default=0)
 
 
-def _is_at_hand(items: Iterable[Any]) -> bool:
+def is_at_hand(items: Iterable[Any]) -> bool:
     """Whether it is sure to take no time to draw them: no call is to wait for the next one's item."""
     return type(items) in _AT_HAND or type(items).__name__ == "ndarray"

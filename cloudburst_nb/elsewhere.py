@@ -23,6 +23,7 @@ FUNCTION = {
     "apply_async": _CALLED,
     "apply_sync": "f(x).get() waits for the result",
     "starmap": "f.map(xs, ys) takes an iterable per argument, as map(f, xs, ys) does",
+    "imap_unordered": "cb.as_completed(f.map(xs)) gives futures as they are done, f.imap(xs) values in order",
     "options": "give retries=, timeout= and the like where it is made: cb.function(f, retries=3)",
 }
 CLASS = {
@@ -93,8 +94,9 @@ ARGUMENTS = {
     },
     "map": {
         "timeout": "cb.gather(f.map(xs), timeout=5) waits so long",
-        "chunksize": "leave it out: short calls travel together by themselves",
+        "chunksize": "leave it out: short calls travel together by themselves, and quickest by f.imap(xs)",
     },
+    "imap": {"chunksize": "leave it out: how many calls go together follows from how long they take"},
     "wait": {"num_returns": "say return_when='FIRST_COMPLETED'"},
     "cancel": dict.fromkeys(
         ("force", "recursive"), "leave it out: what runs is interrupted, and the calls that it has made too"

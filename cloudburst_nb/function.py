@@ -10,7 +10,7 @@ from __future__ import annotations
 import functools
 import sys
 import types
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Generator, Iterable
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self, overload
 
 import msgspec
@@ -218,6 +218,40 @@ class CloudFunction(Composable, Generic[P, T_co]):
         client = runtimes.ensure()
         self._settle(client)
         return client._map_function(self.name, iterables)
+
+    @refusing
+    def imap(self, *iterables: Iterable[Any]) -> Generator[T_co, None, None]:
+        """Call it once per element, as `map` does, and yield the values in order: for many short calls.
+
+        There are no futures, so short calls go in *bundles* of up to 0.1 s; with numbers or texts each
+        then costs about a microsecond or less. Nothing is called until the first value is asked for, and
+        elements are drawn a bounded way ahead, by the thread that asks. So an iterable may be endless, but
+        must not wait for the values; nor may the calls wait for each other. Leaving the loop, an interrupt or
+        an error cancels what is ahead, though some of that may have run. What calls print is printed here.
+
+        A bundle is one call to `stats`, ``retries`` and ``cloudburst.getid()``. Each element has a call of
+        its own if it is large, a reference or a future; in a session; if the function takes batches or has
+        a ``timeout``; and in a run that is seeded or recorded.
+
+        Raises
+        ------
+        TypeError
+            If there is no iterable.
+        Exception
+            After the values before it: what a call or an iterable raised, or why an element cannot travel.
+
+        Examples
+        --------
+        >>> sum(square.imap(range(100_000)))
+        333328333350000
+        """
+        from cloudburst_nb.streaming import values_of  # no program is to start later for it
+
+        if not iterables:
+            raise TypeError(f"{self.name}.imap() needs at least one iterable")
+        client = runtimes.ensure()
+        self._settle(client)
+        return values_of(client, runtimes.state.known.get(self.name, self)._packed.spec, iterables)
 
     @overload
     def local(self, /, *args: P.args, **kwargs: P.kwargs) -> T_co: ...
@@ -512,6 +546,9 @@ class Unbound(CloudClass):
         )
 
     def map(self, *iterables: Iterable[Any]) -> NoReturn:
+        self()
+
+    def imap(self, *iterables: Iterable[Any]) -> NoReturn:
         self()
 
     def local(self, /, *args: Any, **kwargs: Any) -> NoReturn:

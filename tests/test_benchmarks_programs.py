@@ -12,7 +12,7 @@ import pytest
 
 from benchmarks import clients, programs, report, run
 from benchmarks.__main__ import chosen
-from benchmarks.case import FULL
+from benchmarks.case import FULL, Case
 from tests.benchmarking import TINY
 
 SMALL = {
@@ -29,10 +29,15 @@ SMALL = {
 }
 
 
+def _small(case: Case, args: tuple[object, ...]) -> Case:
+    rows = tuple(dataclasses.replace(row, args=args) for row in case.rows)
+    return dataclasses.replace(case, args=args, rows=rows, rounds=1)
+
+
 @pytest.mark.processes
 def test_whole_programs_run_against_a_real_runtime_and_a_pool() -> None:
     kinds = {case.probe: case for case in chosen(FULL, "Whole programs") + chosen(FULL, "Beside another")}
-    wanted = [dataclasses.replace(case, args=SMALL[probe], rounds=1) for probe, case in kinds.items()]
+    wanted = [_small(case, SMALL[probe]) for probe, case in kinds.items()]
     result = run.Bench(TINY, ["futures"], lambda line: None).run(wanted)
     assert [case["notes"] for case in result["cases"]] == [{}] * len(SMALL)
     roles = [" ".join(row["role"] for row in case["rows"]) for case in result["cases"]]
@@ -40,7 +45,9 @@ def test_whole_programs_run_against_a_real_runtime_and_a_pool() -> None:
         "limit ours ours peer",
         *["limit ours peer"] * 2,
         *["limit ours"] * 2,
-        *["limit ours peer"] * 3,
+        "limit ours peer",
+        "limit ours ours peer",
+        "limit ours peer",
         "ours peer",
         "ours",
     ]

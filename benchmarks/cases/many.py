@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from benchmarks.case import Case, Effort, cases_of, messages_limit
+from benchmarks.case import Case, Effort, Row, cases_of, messages_limit
 
 GROUP = "Throughput"
 COUNT, COUNT_QUICK = 2_000, 500
 CLIENTS = 4
+BY_IMAP = "cloudburst-nb, imap"
 WEB = 500
 FILES, FILE_BYTES = 500, 50_000
 OURS_ALONE = (
@@ -53,12 +54,25 @@ def many(effort: Effort) -> list[Case]:
             each="call",
             **limit,
         ),
-        Case(GROUP, f"map over {count:,} elements", "mapped", (count,), each="element", **limit),
+        Case(
+            GROUP,
+            f"map over {count:,} elements",
+            "mapped",
+            (count,),
+            rows=by_imap("streamed", count),
+            each="element",
+            **limit,
+        ),
         *(
             Case(GROUP, name.format(count), probe, (count,), peers=False, each=each, **limit, **_own(probe))
             for name, probe, each in OURS_ALONE[: 1 if effort.quick else None]
         ),
     ]
+
+
+def by_imap(probe: str, *args: Any, **options: Any) -> tuple[Row]:
+    """The row of values without futures, which is what the chunks of a pool give."""
+    return (Row("cloudburst", probe, args, BY_IMAP, options),)
 
 
 def _own(probe: str) -> dict[str, Any]:
@@ -78,7 +92,8 @@ def web(effort: Effort) -> list[Case]:
 def files(effort: Effort) -> list[Case]:
     """Arguments that are too small for shared memory, and too large to go many in a message."""
     name, limit = f"map over {FILES} files of {FILE_BYTES // 1_000} KB", ("copy", (FILE_BYTES,))
-    case = Case(GROUP, name, "mapped_files", (FILES, FILE_BYTES), each="element", limit=limit)
+    rows = by_imap("streamed_files", FILES, FILE_BYTES)
+    case = Case(GROUP, name, "mapped_files", (FILES, FILE_BYTES), rows=rows, each="element", limit=limit)
     return [] if effort.quick else [case]
 
 
@@ -102,6 +117,7 @@ def even(effort: Effort) -> list[Case]:
             "even",
             (count, *seconds),
             limit=("half_of_it", (count * sum(seconds),)),
+            rows=by_imap("streamed_even", count, *seconds),
             rounds=effort.rounds_min,
         )
         for name, (count, *seconds) in EVEN.items()

@@ -10,6 +10,7 @@ from typing import Any
 
 from benchmarks import programs
 from benchmarks.case import Case, Effort, Row, cases_of
+from benchmarks.cases.many import by_imap
 
 GROUP, BESIDE = "Whole programs", "Beside another client"
 OWN = {"only_for": "programs"}
@@ -118,7 +119,9 @@ def waits(effort: Effort) -> list[Case]:
 def _waits(effort: Effort, name: str, count: int, every: int, seconds: float) -> Case:
     limit = ("sleeping", (count // every * seconds / programs.WAITING_MAX,))
     options = {**GROWING, "only_for": "downloads"}
-    return Case(GROUP, name, "waits", (count, every, seconds), limit=limit, options=options, **_long(effort))
+    args = (count, every, seconds)
+    rows = by_imap("streamed_waits", *args, **options)
+    return Case(GROUP, name, "waits", args, limit=limit, rows=rows, options=options, **_long(effort))
 
 
 @cases_of

@@ -312,6 +312,8 @@ os.register_at_fork(after_in_child=_forget_after_fork)
 class WatchedShell:
     """A client's shell, and a recorder that is told of what goes through it."""
 
+    is_recorded = True
+
     def __init__(self, shell: ClientShell, recorder: Recorder, client: int) -> None:
         self._shell = shell
         self._recorder = recorder

@@ -98,8 +98,8 @@ class _Sandbox(Sandbox):
         finally:
             inplace.library = before
 
-    def _complete(self, coroutine: Any) -> Any:
-        return completed(coroutine, super()._complete)
+    def complete(self, coroutine: Any) -> Any:
+        return completed(coroutine, super().complete)
 
     def _load_class(self, function: FunctionSpec, edition: Edition) -> Any:
         with contextlib.nullcontext() if self.earlier is None else self.library.aside(self.earlier):

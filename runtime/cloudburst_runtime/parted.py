@@ -102,6 +102,33 @@ def plain_pickles(items: list[Any], bytes_max: int) -> list[bytes]:
     return written[:count]
 
 
+class PlainPickles:
+    """The same of items that come one by one; after the first other one, none is tried.
+
+    Examples
+    --------
+    >>> plain = PlainPickles(100)
+    >>> pickle.loads(plain.of({"a": [2]})), plain.of(range(3)), plain.of(4)
+    ({'a': [2]}, None, None)
+    """
+
+    def __init__(self, bytes_max: int) -> None:
+        self._written: list[bytes] = []
+        self._pickler: pickle.Pickler | None = _PlainPickler(_short_file(self._written, bytes_max), 5)
+
+    def of(self, item: Any) -> bytes | None:
+        """Its pickle, if it is plain."""
+        if (pickler := self._pickler) is None:
+            return None
+        try:
+            pickler.dump(item)
+        except (pickle.PicklingError, RecursionError):
+            self._pickler = None
+            return None
+        pickler.clear_memo()
+        return self._written.pop()
+
+
 class _PlainUnpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> Any:
         raise pickle.UnpicklingError

@@ -20,6 +20,7 @@ from typing import Any
 
 from cloudburst_runtime.imported import imported
 
+PYPLOT = "matplotlib.pyplot"
 INLINE = "matplotlib_inline.backend_inline"
 BACKEND = os.path.join(os.path.dirname(__file__), "pyplot_backend.py")
 BYTES_MAX = 8_000_000

@@ -51,7 +51,7 @@ def _explain_functions(error: BaseException) -> None:
     """Say what became of a cloud function that another one uses as in the notebook."""
     if type(error) is not AttributeError:
         return
-    if type(error.obj) is FunctionType and error.name in ("map", "local"):
+    if type(error.obj) is FunctionType and error.name in ("map", "imap", "local"):
         how = "call it as it is"
     elif error.name == "get" and (name := _captured_by(error)):
         how = f"{name}(…) returns its result, not a future"

@@ -24,11 +24,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cloudburst_runtime import bytecode, definitions, editions, inplace, payload
+from cloudburst_runtime.bundles import ROWS
 from cloudburst_runtime.config import GRACE_MS
 from cloudburst_runtime.errors import CloudburstError, SerializationError
-from cloudburst_runtime.executor import arguments, failures, figures, hints, races, setbacks
+from cloudburst_runtime.executor import arguments, bundle, failures, figures, hints, races, setbacks
 from cloudburst_runtime.executor.ballast import Ballast
 from cloudburst_runtime.executor.edits import Edits
+from cloudburst_runtime.executor.figures import PYPLOT
 from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.library import UserLibrary
 from cloudburst_runtime.executor.printed import Streams, flush_both
@@ -48,9 +50,7 @@ from cloudburst_runtime.values import Value, decode_own, encode, explain, size_o
 if TYPE_CHECKING:
     import asyncio
 
-OWN_FILES = (__file__, arguments.__file__)
-
-PYPLOT = "matplotlib.pyplot"
+OWN_FILES = (__file__, arguments.__file__, bundle.__file__)
 
 KEPT_BYTES = 65_536
 """Smaller results may be kept for a repetition (``output_kept_bytes_max``)."""
@@ -216,7 +216,7 @@ class Sandbox:
                 if value.buffers:
                     value = self._share(value, task) or _settled(value, task, waits)
             except BaseException as error:
-                value, failure = None, self._unsendable(error, result, task)
+                value, failure = None, self.unsendable(error, result, task)
             else:
                 assert task.node is not None
                 if task.node.invalid:
@@ -234,8 +234,8 @@ class Sandbox:
             for function in task.builds:
                 self._make_ready(function)
         except BaseException as error:
-            failure = self._failure(error, task, started)
-        self._tidy()
+            failure = self.failure_of(error, task, started)
+        self.tidy()
         self.library._task = self.witnessing._task = None
         figures.take()
         return Outcome(None, failure, started, started, *self.streams.take(), load_ms=self._take_load())
@@ -278,16 +278,19 @@ class Sandbox:
             self.in_user_code = True
             if task.cancelled and self.is_unwanted(task):
                 raise Interrupted  # before there was anything to interrupt
-            result = loaded.call(*args, **kwargs)
+            if kwargs and ROWS in kwargs:
+                result = bundle.Bundle(self, task, started).run(loaded.call, args, kwargs[ROWS])
+            else:
+                result = loaded.call(*args, **kwargs)
             if type(result) is CoroutineType:
-                result = self._complete(result)
+                result = self.complete(result)
             self.in_user_code = False
         except BaseException as error:
             self.in_user_code = False
-            failure = self._failure(error, task, started)
+            failure = self.failure_of(error, task, started)
         ended = monotonic() * 1000.0
         if self.forked or PYPLOT in sys.modules or not where.hears:
-            self._tidy()
+            self.tidy()
         if stopwatch is not None:
             failure = stopwatch.stop(task, ended) or failure
         self.library._task = self.witnessing._task = None
@@ -339,14 +342,14 @@ class Sandbox:
                     raise Interrupted
                 result = loaded.call(*args, **kwargs) if kwargs else loaded.call(*args)
                 if type(result) is CoroutineType:
-                    result = self._complete(result)
+                    result = self.complete(result)
                 self.in_user_code = False
             except BaseException as error:
                 self.in_user_code = False
-                failure = self._failure(error, walk.member(), started)
+                failure = self.failure_of(error, walk.member(), started)
             ended = monotonic() * 1000.0
             if self.forked or PYPLOT in sys.modules or not where.hears:
-                self._tidy()
+                self.tidy()
             if is_timed and stopwatch is not None:
                 failure, is_timed = stopwatch.stop(task, ended) or failure, False
             if failure is not None:
@@ -387,7 +390,7 @@ class Sandbox:
                 shared = None if member.targets else self._share(value, walk.whole)
                 value = shared or _settled(value, member, True)
         except BaseException as error:
-            return 0, self._unsendable(error, result, walk.member())
+            return 0, self.unsendable(error, result, walk.member())
         walk.values[walk.whole.doing] = value
         return value.nbytes, None
 
@@ -404,7 +407,7 @@ class Sandbox:
             where.enter(loaded.context)
         return loaded
 
-    def _failure(self, error: BaseException, task: Task, started: float) -> Failure:
+    def failure_of(self, error: BaseException, task: Task, started: float) -> Failure:
         """What it means that the function of a task, begun then, has raised this."""
         self.ballast.spend(error)
         assert task.function is not None
@@ -421,19 +424,19 @@ class Sandbox:
         self.ballast.explain(error)
         return failures.failure_of(error, name, OWN_FILES)
 
-    def _unsendable(self, error: BaseException, result: Any, task: Task) -> Failure:
+    def unsendable(self, error: BaseException, result: Any, task: Task) -> Failure:
         """Why a result cannot be sent back: encoding it raised this."""
         assert task.function is not None
         name = task.function.name
         cause = error.__cause__ if isinstance(error, SerializationError) else error
         if isinstance(cause, MemoryError):
-            return self._failure(cause, task, 0.0)
+            return self.failure_of(cause, task, 0.0)
         if not isinstance(error, SerializationError):
             return failures.failure_of(error, name, OWN_FILES)  # a __reduce__ of the user's raised it
         culprit = sendable(explain(result, "the result"))
         return Failure("SerializationError", f"{name!r} returned what cannot be sent back: {culprit}")
 
-    def _tidy(self) -> None:
+    def tidy(self) -> None:
         """See to what user code seldom leaves behind."""
         if self.forked:  # user code forked, and the child came back here: it is no executor
             _end_child()
@@ -449,7 +452,7 @@ class Sandbox:
         """For a function that the one that runs calls as a function (`inplace.library`)."""
         return self._library_for(self.tasks[0]) if self.tasks else self.library
 
-    def _complete(self, coroutine: Any) -> Any:
+    def complete(self, coroutine: Any) -> Any:
         """Run a coroutine to its end, on an event loop that is kept."""
         import asyncio  # few functions need it, and no executor is to start later for them
 
@@ -516,7 +519,7 @@ class Sandbox:
             if value.buffers:
                 value = self._share(value, task) or _settled(value, task, waits)
         except BaseException as error:
-            return None, self._unsendable(error, result, task), False
+            return None, self.unsendable(error, result, task), False
         assert task.node is not None
         return value, None, races.is_invalid(result, task.node.invalid or [])
 

@@ -121,6 +121,9 @@ class ClientShell:
         If no runtime listens there, or it does not let this client in.
     """
 
+    is_recorded = False
+    """Whether a recorder stands in its place."""
+
     def __init__(
         self, where: str | Ticket, mark: Callable[[BaseException], None] = lambda error: None
     ) -> None:

@@ -1,0 +1,240 @@
+"""`imap` gives what one call for each element would, though short ones go in bundles."""
+
+from __future__ import annotations
+
+import dataclasses
+import itertools
+import os
+import sys
+import threading
+import time
+
+import numpy as np
+import pytest
+
+import cloudburst_nb as cb
+from cloudburst_nb.errors import ExecutorLost, RuntimeUnavailable, SerializationError
+from cloudburst_nb.reading_ahead import AHEAD_PIECES_MAX, ROWS_MAX, SPAN_MS_MAX
+from cloudburst_runtime.bundles import OVERRUN
+from tests.processes.watching import eventually
+
+MANY = 3_000
+"""After so many quick calls the next are in bundles."""
+TOO_LONG = 1.1 * OVERRUN * SPAN_MS_MAX / 1000
+"""Seconds after which any bundle ends."""
+
+
+def until_it_raises(values):
+    got = []
+    try:
+        got.extend(values)
+    except BaseException as error:
+        return got, error
+    raise AssertionError("it has raised nothing")
+
+
+@pytest.mark.usefixtures("client")
+class TestValues:
+    def test_come_in_order_of_far_fewer_calls(self):
+        power = cb.function(lambda x, n: x**n, name="power")
+        assert list(power.imap(range(20_000), itertools.repeat(2))) == [x * x for x in range(20_000)]
+        assert power.stats().calls < 2_000
+        assert list(power.imap([], [])) == []
+
+    @pytest.mark.parametrize("wrap", [list, iter])
+    def test_of_all_kinds_and_sizes_come_back(self, wrap):
+        @dataclasses.dataclass
+        class Point:
+            x: int
+
+        kinds = [None, 1.5, "é", b"b", [b"l"], (1, [2]), {"a": {1}}, Point(1), range(3), "s" * 99_999]
+        kinds += [b"b" * 99_999, list(range(50_000)), np.float32(1), bytearray(3)]
+        elements = [*range(MANY), *(each for kind in kinds for each in (kind, *range(50)))]
+        got = list(cb.function(lambda x: x, name="same").imap(wrap(elements)))
+        assert got == elements
+        assert list(map(type, got)) == list(map(type, elements))
+
+    @pytest.mark.parametrize("length", [3, 1_000, 20_000])
+    def test_arrays_are_each_calls_own_though_one_is_filled_again_and_again(self, length):
+        def frames(frame):
+            for at in range(300):
+                frame[:] = at
+                yield frame
+
+        kept = np.zeros(length)
+
+        @cb.function
+        def doubled(frame):
+            frame *= 2
+            kept[:] = frame
+            return kept
+
+        got = list(doubled.imap(frames(np.zeros(length))))
+        assert [frame[-1] for frame in got] == list(range(0, 600, 2))
+        assert all(frame.flags.writeable for frame in got)
+
+    def test_so_are_lists(self):
+        grown = cb.function(lambda items: items.append(1) or items, name="grown")
+        assert list(grown.imap([[]] * MANY)) == [[1]] * MANY
+
+    def test_references_and_futures_become_theirs(self):
+        same = cb.function(lambda x: x, name="same")
+        cb.put("five", 5)
+        elements = [*range(MANY), cb.ref("five"), 1, same(6), same([7]).part(0), 2]
+        assert list(same.imap(elements))[MANY:] == [5, 1, 6, 7, 2]
+
+    def test_of_classes_coroutines_batches_and_users_of_the_store(self):
+        @cb.function
+        class Scale:
+            def __init__(self, factor):
+                self.factor = factor
+
+            async def run(self, cloudburst, x):
+                cloudburst.put("scaled", 1, lattice="counter")
+                return self.factor * x
+
+        doubled = cb.function(lambda xs: [2 * x for x in xs], name="doubled", batching=True)
+        for function in (Scale.bind(2), doubled):
+            assert list(function.imap(range(MANY))) == list(range(0, 2 * MANY, 2))
+        assert cb.get("scaled") == MANY
+
+    def test_what_is_printed_comes_in_order(self, capsys):
+        said = cb.function(lambda x: print(x, file=sys.stderr if x % 2 else None), name="said")
+        list(said.imap(range(MANY)))
+        out, err = capsys.readouterr()
+        assert (out.split(), err.split()) == tuple([str(x) for x in range(at, MANY, 2)] for at in (0, 1))
+
+    def test_each_call_begins_where_the_function_was_made(self, tmp_path):
+        @cb.function
+        def moves(x):
+            here = os.getcwd()
+            if x % 100 == 99:
+                os.chdir(tmp_path)
+            return here
+
+        assert set(moves.imap(range(MANY))) == {os.getcwd()}
+
+    def test_a_child_that_comes_back_makes_none_of_the_calls(self, tmp_path):
+        @cb.function
+        def forks(x):
+            if x == MANY:
+                return (child := os.fork()) and os.waitpid(child, 0)[1]
+            if x > MANY:
+                (tmp_path / str(x)).touch(exist_ok=False)
+            return 0
+
+        assert set(forks.imap(range(MANY + 20))) == {0}
+
+    def test_calls_that_turn_out_to_be_slow_are_shared_out(self):
+        @cb.function
+        def turns(cloudburst, x):
+            if x >= MANY:
+                time.sleep(TOO_LONG)
+            return cloudburst.getid()
+
+        assert len(set(list(turns.imap(range(MANY + 12)))[MANY:])) == 12
+
+    def test_a_function_may_ask_for_them(self):
+        cb.function(lambda x: -x, name="negated")
+        total = cb.function(lambda n: sum(cb.get_function("negated").imap(range(n))), name="total")
+        assert total(MANY).get() == -sum(range(MANY))
+
+    def test_they_are_of_the_session_in_which_they_were_asked_for(self):
+        level = cb.function(lambda cloudburst, _: cloudburst.consistency, name="level")
+        outside = level.imap(range(200))
+        with cb.session("dsc"):
+            inside = level.imap(range(200))
+            assert set(outside) == {"lww"}
+        assert set(inside) == {"dsc"}
+
+    def test_a_function_that_is_replaced_by_one_for_batches_is_not_given_a_bundle(self):
+        values = cb.function(lambda x: x, name="changes").imap(itertools.count())
+        assert list(itertools.islice(values, MANY)) == list(range(MANY))
+        cb.function(lambda xs=(), **others: [*xs], name="changes", batching=True)
+        assert "begin its imap() again" in str(until_it_raises(values)[1])
+
+    def test_an_iterable_is_not_drawn_from_once_another_has_ended(self):
+        numbers = itertools.count()
+        assert list(cb.function(lambda a, b: a, name="first").imap(numbers, "ab")) == [0, 1]
+        assert next(numbers) == 3
+
+
+@pytest.mark.usefixtures("client")
+@pytest.mark.parametrize("timeout", [None, 60], ids=["in bundles", "one by one"])
+class TestEnds:
+    @pytest.mark.parametrize("at", [0, MANY])
+    def test_an_error_comes_after_the_values_before_it_and_is_not_tried_again(self, at, timeout, tmp_path):
+        @cb.function(timeout=timeout)
+        def picky(x):
+            if x == at:
+                (tmp_path / "once").touch(exist_ok=False)
+                raise KeyError(x)
+            return x
+
+        got, error = until_it_raises(picky.imap(itertools.count()))
+        assert (got, repr(error)) == (list(range(at)), f"KeyError({at})")
+        assert "in picky" in str(error.__cause__)
+        assert "cloudburst_runtime" not in str(error.__cause__)
+
+    def test_so_does_that_of_an_iterable(self, timeout):
+        same = cb.function(lambda x: x, name="same", timeout=timeout)
+        got, error = until_it_raises(same.imap(x + 0 // (MANY - x) for x in itertools.count()))
+        assert (got, type(error)) == (list(range(MANY)), ZeroDivisionError)
+
+    def test_and_that_an_element_or_a_result_cannot_travel(self, timeout):
+        locked = cb.function(lambda x: threading.Lock() if x == MANY else x, name="locked", timeout=timeout)
+        for last, why in [(threading.Lock(), "argument 'x' of 'locked'"), (MANY, "'locked' returned what")]:
+            got, error = until_it_raises(locked.imap([*range(MANY), last, 0]))
+            assert (got, type(error)) == (list(range(MANY)), SerializationError)
+            assert why in str(error)
+
+    def test_a_crash_is_told_after_right_values(self, timeout):
+        deadly = cb.function(lambda x: os._exit(1) if x == MANY else x, name="deadly", timeout=timeout)
+        got, error = until_it_raises(deadly.imap(range(2 * MANY)))
+        assert (got, type(error)) == (list(range(len(got))), ExecutorLost)
+
+    def test_an_endless_iterable_is_drawn_a_bounded_way_ahead(self, timeout):
+        numbers = itertools.count()
+        values = cb.function(lambda x: x, name="same", timeout=timeout).imap(numbers)
+        assert next(numbers) == 0
+        assert list(itertools.islice(values, MANY)) == list(range(1, MANY + 1))
+        values.close()
+        assert next(numbers) < MANY + (AHEAD_PIECES_MAX + 2) * ROWS_MAX
+
+    def test_to_leave_the_loop_interrupts_what_runs(self, timeout, tmp_path):
+        @cb.function(timeout=timeout)
+        def sticks(x):
+            if x == MANY:
+                time.sleep(TOO_LONG)
+            elif x == MANY + 1:
+                try:
+                    (tmp_path / "runs").touch()
+                    time.sleep(600)
+                finally:
+                    (tmp_path / "left").touch()
+            return x
+
+        for x in sticks.imap(range(MANY + 9)):
+            if x == MANY:
+                eventually((tmp_path / "runs").exists)
+                break
+        eventually((tmp_path / "left").exists)
+
+
+@pytest.mark.usefixtures("alone")
+class TestRuntimes:
+    def test_a_seeded_one_draws_the_same_numbers_each_time(self):
+        def drawn():
+            with cb.up(executors=2, seed=7):
+                draw = cb.function(lambda _: np.random.random(), name="draw")
+                return list(draw.imap(range(300))), draw.stats().calls, draw(0).get()
+
+        first = drawn()
+        assert (first, first[1]) == (drawn(), 300)
+
+    @pytest.mark.parametrize("timeout", [None, 60])
+    def test_one_that_has_ended_meanwhile_says_so(self, timeout):
+        with cb.up(executors=1):
+            values = cb.function(lambda x: x, name="same", timeout=timeout).imap(itertools.count())
+            assert next(values) == 0
+        assert isinstance(until_it_raises(values)[1], RuntimeUnavailable)
