@@ -58,7 +58,8 @@ class Pace:
     (40, 10.0)
     """
 
-    def __init__(self) -> None:
+    def __init__(self, rows_max: int = ROWS_MAX) -> None:
+        self._rows_max = rows_max
         self.rows, self.span_ms = 1, SPAN_MS_MIN
         self._known = 0
         self._count = self._took_ms = self._nbytes = 0.0
@@ -81,7 +82,8 @@ class Pace:
             each_ms, each_bytes = self._took_ms / self._count, self._nbytes / self._count
             left_ms = each_ms * (self._known if left is None else left)
             self.span_ms = min(max(SPAN_MS_MIN, left_ms / SHARES), SPAN_MS_MAX)
-            self.rows = max(1, int(1 / max(each_ms / self.span_ms, each_bytes / BUNDLE_BYTES, 1 / ROWS_MAX)))
+            share = max(each_ms / self.span_ms, each_bytes / BUNDLE_BYTES, 1 / self._rows_max)
+            self.rows = max(1, int(1 / share))
 
 
 class ReadAhead:

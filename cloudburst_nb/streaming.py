@@ -20,7 +20,7 @@ from cloudburst_nb.cancelling import cancel_all
 from cloudburst_nb.failures import exception_of
 from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.interrupting import shorten
-from cloudburst_nb.reading_ahead import SPAN_MS_MIN, Pace, ReadAhead, calls_max
+from cloudburst_nb.reading_ahead import ROWS_MAX, SPAN_MS_MIN, Pace, ReadAhead, calls_max
 from cloudburst_nb.sessions import current, resume
 from cloudburst_runtime.bundles import (
     BUNDLE_BYTES,
@@ -49,11 +49,14 @@ def values_of(client: Caller, spec: FunctionSpec, iterables: Sequence[Iterable[A
     """
     shell = client._shell
     rows = chain(zip(*iterables, strict=False))  # a `zip` that has ended would draw from its first again
-    is_repeatable = shell.is_recorded or shell.core.config.seed is not None
-    if is_repeatable or current(client) or spec.batching or spec.timeout is not None:
-        return _one_by_one(client, spec.name, rows, contextvars.copy_context())
-    source = _Source(client, spec.name, rows, all(map(is_at_hand, iterables)))
-    return _Bundling(client, spec.name, source, rows_in(iterables)).values()
+    if shell.is_recorded or shell.core.config.seed is not None or current(client):
+        values = _one_by_one(client, spec.name, rows, contextvars.copy_context())
+    else:
+        source = _Source(client, spec.name, rows, all(map(is_at_hand, iterables)))
+        pace = Pace(1 if spec.batching or spec.timeout is not None else ROWS_MAX)
+        values = _Bundling(client, spec.name, source, pace, rows_in(iterables)).values()
+    values.__qualname__ = f"{spec.name}.imap"  # type: ignore[attr-defined]
+    return values
 
 
 def _one_by_one(client: Caller, name: str, rows: Iterator[Arguments], context: contextvars.Context) -> Values:
@@ -76,6 +79,7 @@ def _one_by_one(client: Caller, name: str, rows: Iterator[Arguments], context: c
     finally:
         cancel_all(ahead)
     if error is not None:
+        shorten(error)
         raise error
 
 
@@ -89,11 +93,10 @@ class _Piece(NamedTuple):
 class _Bundling:
     """Short calls go in bundles. ``length``: how many elements there are at most; 0 if that is not known."""
 
-    def __init__(self, client: Caller, name: str, source: _Source, length: int) -> None:
-        self._length = length
+    def __init__(self, client: Caller, name: str, source: _Source, pace: Pace, length: int) -> None:
         self._client, self._name, self._source = client, name, source
+        self._pace, self._length = pace, length
         self._ahead = ReadAhead(client._shell.core.config)
-        self._pace = Pace()
         self._running: dict[CloudburstFuture, _Piece] = {}
         self._arrived: deque[CloudburstFuture] = deque()
         self._ended: dict[int, tuple[CloudburstFuture, Given | None]] = {}
@@ -120,6 +123,7 @@ class _Bundling:
         finally:
             cancel_all(self._running)
         if self._error is not None:
+            shorten(self._error)
             raise self._error
 
     def _wait(self) -> None:
@@ -169,7 +173,7 @@ class _Bundling:
         ahead.ended(start, nbytes)
         given = Given(*future.get()) if rows and future.exception() is None else None
         self._ended[start] = future, given
-        count = 1 if given is None else len(given.results) + len(given.large)
+        count = 1 if given is None else len(given.results)
         if result.failure is not None or (rows and given is None):
             ahead.stop_at(start + 1)
         elif given is not None and given.failure is not None:
@@ -182,10 +186,10 @@ class _Bundling:
     def _next_values(self) -> Iterable[Any]:
         future, given = self._ended.pop(self._ahead.position)
         _show_printed(future)
-        self._ahead.taken(1 if given is None else len(given.results) + len(given.large))
+        self._ahead.taken(1 if given is None else len(given.results))
         if given is None:
             return [future.get()]
-        return _opened(future, given) if given.has_encoded or given.large or given.failure else given.results
+        return _opened(future, given) if given.has_encoded or given.failure else given.results
 
 
 def _opened(future: CloudburstFuture, given: Given) -> Iterator[Any]:
@@ -194,7 +198,6 @@ def _opened(future: CloudburstFuture, given: Given) -> Iterator[Any]:
             yield pickle.loads(result)
         else:
             yield future._decoded(value_of(result)) if type(result) is list else result
-    yield from given.large
     if given.failure is not None:
         error = exception_of(given.failure)
         shorten(error)

@@ -25,7 +25,7 @@ OVERRUN = 2
 ITEM_BYTES_MAX = 60_000
 """Larger arguments and results are not copied into one: they may go by way of shared memory."""
 
-Encoded = list[bytes]
+Encoded = list[Any]
 """The pickle of a `Value`, and its buffers."""
 Row = tuple[Any, ...] | bytes | Encoded
 """The arguments of one call: numbers and texts as they are, else what `Args.value` would be. That is bare
@@ -41,15 +41,12 @@ class Given(NamedTuple):
         Numbers and strings as they are, others as in a `Row`.
     has_encoded
         Whether there are others.
-    large
-        One result more, as it is, if that is too large to be copied for nothing.
     failure
         That of the call after these.
     """
 
     results: list[Any]
     has_encoded: bool
-    large: list[Any]
     failure: Failure | None
 
 
@@ -68,6 +65,11 @@ def alone(row: Row) -> Args:
 def encoded(value: Value) -> Encoded:
     """A value that is not in shared memory, as it is now."""
     return [value.data, *map(bytes, value.buffers)] if value.buffers else [value.data]
+
+
+def uncopied(value: Value) -> Encoded:
+    """The same over its own buffers, for what is sent before anybody can change these."""
+    return [value.data, *map(pickle.PickleBuffer, value.buffers)]
 
 
 def value_of(pieces: Encoded) -> Value:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import itertools
 import os
@@ -76,6 +77,10 @@ class TestValues:
     def test_so_are_lists(self):
         grown = cb.function(lambda items: items.append(1) or items, name="grown")
         assert list(grown.imap([[]] * MANY)) == [[1]] * MANY
+
+    def test_a_time_out_is_that_of_each_element(self):
+        timed = cb.function(lambda x: x, name="timed", timeout=60)
+        assert (sum(timed.imap(range(MANY))), timed.stats().calls) == (sum(range(MANY)), MANY)
 
     def test_references_and_futures_become_theirs(self):
         same = cb.function(lambda x: x, name="same")
@@ -159,8 +164,13 @@ class TestValues:
         assert next(numbers) == 3
 
 
-@pytest.mark.usefixtures("client")
-@pytest.mark.parametrize("timeout", [None, 60], ids=["in bundles", "one by one"])
+@pytest.fixture(params=["in bundles", "with a time-out", "in a session"])
+def timeout(request, client):
+    """That of a function, for each way in which its calls are made."""
+    with cb.session("dsc") if request.param == "in a session" else contextlib.nullcontext():
+        yield 60 if request.param == "with a time-out" else None
+
+
 class TestEnds:
     @pytest.mark.parametrize("at", [0, MANY])
     def test_an_error_comes_after_the_values_before_it_and_is_not_tried_again(self, at, timeout, tmp_path):
@@ -188,6 +198,16 @@ class TestEnds:
             assert (got, type(error)) == (list(range(MANY)), SerializationError)
             assert why in str(error)
 
+    @pytest.mark.parametrize("length", [1, 100_000])
+    def test_or_cannot_be_read_here(self, length, timeout):
+        class Unreadable:
+            def __reduce__(self):
+                return int, ("x" * length,)
+
+        odd = cb.function(lambda x: Unreadable() if x == MANY else x, name="odd", timeout=timeout)
+        got, error = until_it_raises(odd.imap(range(2 * MANY)))
+        assert (got, type(error)) == (list(range(MANY)), SerializationError)
+
     def test_a_crash_is_told_after_right_values(self, timeout):
         deadly = cb.function(lambda x: os._exit(1) if x == MANY else x, name="deadly", timeout=timeout)
         got, error = until_it_raises(deadly.imap(range(2 * MANY)))
@@ -200,6 +220,20 @@ class TestEnds:
         assert list(itertools.islice(values, MANY)) == list(range(1, MANY + 1))
         values.close()
         assert next(numbers) < MANY + (AHEAD_PIECES_MAX + 2) * ROWS_MAX
+
+    @pytest.mark.parametrize("timeout", ["in bundles", "with a time-out"], indirect=True)
+    def test_values_do_not_lag_far_behind_a_slow_iterable(self, timeout):
+        same = cb.function(lambda x: x, name="same", timeout=timeout)
+
+        def slowly():
+            for x in range(30):
+                drawn.append(x)
+                yield x
+                eventually(lambda: same.stats().calls - before >= len(drawn))
+
+        drawn, before = [], same.stats().calls
+        assert next(same.imap(slowly())) == 0
+        assert len(drawn) < 30
 
     def test_to_leave_the_loop_interrupts_what_runs(self, timeout, tmp_path):
         @cb.function(timeout=timeout)
@@ -232,9 +266,9 @@ class TestRuntimes:
         first = drawn()
         assert (first, first[1]) == (drawn(), 300)
 
-    @pytest.mark.parametrize("timeout", [None, 60])
-    def test_one_that_has_ended_meanwhile_says_so(self, timeout):
-        with cb.up(executors=1):
-            values = cb.function(lambda x: x, name="same", timeout=timeout).imap(itertools.count())
+    @pytest.mark.parametrize("seed", [None, 7])
+    def test_one_that_has_ended_meanwhile_says_so(self, seed):
+        with cb.up(executors=1, seed=seed):
+            values = cb.function(lambda x: x, name="same").imap(itertools.count())
             assert next(values) == 0
         assert isinstance(until_it_raises(values)[1], RuntimeUnavailable)

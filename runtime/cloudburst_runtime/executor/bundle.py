@@ -19,6 +19,7 @@ from cloudburst_runtime.bundles import (
     OVERRUN,
     Row,
     encoded,
+    uncopied,
     value_of,
 )
 from cloudburst_runtime.executor.figures import PYPLOT
@@ -39,7 +40,6 @@ class Bundle:
     def __init__(self, sandbox: Sandbox, task: Task, started: float) -> None:
         self._sandbox, self._task, self._started = sandbox, task, started
         self._results: list[Any] = []
-        self._large: list[Any] = []
         self._has_encoded = False
         self._failure: Failure | None = None
         self._plain = PlainPickles(ITEM_BYTES_MAX)
@@ -58,7 +58,7 @@ class Bundle:
             if self._task.cancelled:
                 raise
             self._failure = self._sandbox.failure_of(error, self._task, self._started)
-        return self._results, self._has_encoded, self._large, self._failure
+        return self._results, self._has_encoded, self._failure
 
     def _call_each(self, call: Callable[..., Any], rows: list[Row], until: float) -> None:
         sandbox, keep, modules = self._sandbox, self._results.append, sys.modules
@@ -95,13 +95,11 @@ class Bundle:
         except BaseException as error:
             self._failure = self._sandbox.unsendable(error, result, self._task)
             return False
-        if (nbytes := value.nbytes) > ITEM_BYTES_MAX:
-            self._large.append(result)
-            return False
-        self._results.append(encoded(value))
+        is_large = value.nbytes > ITEM_BYTES_MAX
+        self._results.append(uncopied(value) if is_large else encoded(value))
         self._has_encoded = True
-        self._room_bytes -= nbytes
-        return self._room_bytes > 0
+        self._room_bytes -= value.nbytes
+        return self._room_bytes > 0 and not is_large
 
     def _outside(self, act: Callable[..., Any], *args: Any) -> Any:
         """What the runtime does between two calls is not interrupted."""
