@@ -177,7 +177,7 @@ class Caller(Connection):
         shell.submit(call, future)
         return future
 
-    def _call_outside(self, name: str, args: Args | tuple[Any, ...]) -> CloudburstFuture:
+    def _call_sessionless(self, name: str, args: Args | tuple[Any, ...]) -> CloudburstFuture:
         """The same of a function, in no session; its arguments are encoded, unless futures are among them."""
         number, now = self._shell.begin("function", name), now_ms()
         call = OwnedCall(number, "function", name, {}, True, True, submitted=now)

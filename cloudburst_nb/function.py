@@ -223,22 +223,35 @@ class CloudFunction(Composable, Generic[P, T_co]):
     def imap(self, *iterables: Iterable[Any]) -> Generator[T_co, None, None]:
         """Call it once per element, as `map` does, and yield the values in order: for many short calls.
 
-        There are no futures, so short calls go in *bundles* of up to 0.1 s; with numbers or texts each
-        then costs about a microsecond or less. Nothing is called until the first value is asked for, and
-        elements are drawn a bounded way ahead, by the thread that asks. So an iterable may be endless, but
-        must not wait for the values; nor may the calls wait for each other. Leaving the loop, an interrupt or
-        an error cancels what is ahead, though some of that may have run. What calls print is printed here.
+        There are no futures, so short calls go in *bundles* of 10 to 100 ms; with numbers or texts each then
+        costs about a microsecond. They must not wait for each other. A bundle is one call to `stats`,
+        ``retries`` and ``cloudburst.getid()``; what it prints and draws is shown here, before its values.
 
-        A bundle is one call to `stats`, ``retries`` and ``cloudburst.getid()``. Each element has a call of
-        its own if it is large, a reference or a future; in a session; if the function takes batches or has
-        a ``timeout``; and in a run that is seeded or recorded.
+        Each element has a call of its own if it is large, a reference or a future, and if the function takes
+        batches or has a ``timeout``. So it has in a session, and in a run that is seeded or recorded; there
+        64 elements or more are always drawn before a value is given.
+
+        Parameters
+        ----------
+        *iterables
+            One for each argument. They are drawn a bounded way ahead, by the thread that asks for values: so
+            they may be endless, but must not wait for these.
+
+        Returns
+        -------
+        generator
+            Nothing is called until it is asked for a value. When it is closed or dropped, as by leaving
+            ``for value in f.imap(xs)``, what is ahead is cancelled; some of that may have run.
 
         Raises
         ------
         TypeError
             If there is no iterable.
         Exception
-            After the values before it: what a call or an iterable raised, or why an element cannot travel.
+            After the values before it: what a call or an iterable raised (a `StopIteration` is the cause of a
+            `RuntimeError`), or why an element cannot travel.
+        ExecutorLost
+            After the values before the bundle in which an executor has ended.
 
         Examples
         --------

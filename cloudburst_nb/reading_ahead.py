@@ -15,14 +15,15 @@ from bisect import bisect_left, insort
 from heapq import heappop, heappush
 from math import inf
 
-from cloudburst_runtime.bundles import BUNDLE_BYTES, Row
+from cloudburst_runtime.bundles import BUNDLE_BYTES, Element
 from cloudburst_runtime.config import Config
 
-ROWS_MAX = 1_024
+LENGTH_MAX = 1_024
 """Longer bundles save nothing, and client and executor would wait for each other."""
 SPAN_MS_MIN, SPAN_MS_MAX = 10.0, 100.0
 """How long one is meant to take. Among thirty executors on two cores each costs a millisecond."""
 SHARES = 64
+"""Within these bounds, it takes one of so many shares of what is left."""
 KNOWN_MIN = 8
 """Until so many calls have ended each is made by itself: a few quick ones say little of the next."""
 MEMORY = 0.5
@@ -40,27 +41,27 @@ def calls_max(config: Config) -> int:
     return max(CALLS_MIN, 2 * config.executors_max)
 
 
-class Pace:
+class Sizing:
     """What the pieces that have ended say of the next.
 
     Attributes
     ----------
-    rows, span_ms
+    length, span_ms
         How many elements it is to have, and how long these may take.
 
     Examples
     --------
-    >>> pace = Pace()
-    >>> pace.rows
+    >>> sizing = Sizing()
+    >>> sizing.length
     1
-    >>> pace.note(100, took_ms=25.0, nbytes=500, left=1_000)
-    >>> pace.rows, pace.span_ms
+    >>> sizing.note(100, took_ms=25.0, nbytes=500, left=1_000)
+    >>> sizing.length, sizing.span_ms
     (40, 10.0)
     """
 
-    def __init__(self, rows_max: int = ROWS_MAX) -> None:
-        self._rows_max = rows_max
-        self.rows, self.span_ms = 1, SPAN_MS_MIN
+    def __init__(self, length_max: int = LENGTH_MAX) -> None:
+        self._length_max = length_max
+        self.length, self.span_ms = 1, SPAN_MS_MIN
         self._known = 0
         self._count = self._took_ms = self._nbytes = 0.0
 
@@ -82,8 +83,8 @@ class Pace:
             each_ms, each_bytes = self._took_ms / self._count, self._nbytes / self._count
             left_ms = each_ms * (self._known if left is None else left)
             self.span_ms = min(max(SPAN_MS_MIN, left_ms / SHARES), SPAN_MS_MAX)
-            share = max(each_ms / self.span_ms, each_bytes / BUNDLE_BYTES, 1 / self._rows_max)
-            self.rows = max(1, int(1 / share))
+            share = max(each_ms / self.span_ms, each_bytes / BUNDLE_BYTES, 1 / self._length_max)
+            self.length = max(1, int(1 / share))
 
 
 class ReadAhead:
@@ -108,24 +109,24 @@ class ReadAhead:
         """Pieces that were sent and not taken, in order."""
         self._sizes: dict[int, int] = {}
         self._nbytes = 0
-        self._rests: list[tuple[int, list[Row]]] = []
+        self._rests: list[tuple[int, list[Element]]] = []
         """A heap: what was sent, and has not run."""
 
     def may_draw(self) -> bool:
         """Whether there is room for new elements."""
         return self._has_room(self.drawn)
 
-    def next_rest(self, count: int) -> tuple[int, list[Row]] | None:
+    def next_rest(self, count: int) -> tuple[int, list[Element]] | None:
         """Take up to so many elements of the first rest, if there is room for them.
 
         They are a share of it at most: the call before them was slow, and so may all these be.
         """
         if not (self._rests and self._has_room(self._rests[0][0])):
             return None
-        start, rows = heappop(self._rests)
-        count = max(1, min(count, len(rows) // self._near_max))
-        self.put_back(start + count, rows[count:])
-        return start, rows[:count]
+        start, elements = heappop(self._rests)
+        count = max(1, min(count, len(elements) // self._near_max))
+        self.put_back(start + count, elements[count:])
+        return start, elements[:count]
 
     def _has_room(self, start: int) -> bool:
         if start >= self.end or self._running >= self._running_max:
@@ -133,10 +134,10 @@ class ReadAhead:
         is_full = len(self._held) >= AHEAD_PIECES_MAX or self._nbytes >= AHEAD_BYTES_MAX
         return not is_full or bisect_left(self._held, start) < self._near_max
 
-    def put_back(self, start: int, rows: list[Row]) -> None:
+    def put_back(self, start: int, elements: list[Element]) -> None:
         """These are to be sent again."""
-        if rows:
-            heappush(self._rests, (start, rows))
+        if elements:
+            heappush(self._rests, (start, elements))
 
     def sent(self, start: int, count: int, nbytes: int) -> None:
         """A piece is under way, with so many bytes of arguments."""

@@ -1,7 +1,8 @@
 """The values of a function for the elements of iterables, as `CloudFunction.imap` gives them.
 
 Law: values and errors come in the order of the elements, and are those of one call for each, however these
-were bundled. What is sent when is for `reading_ahead`; once the caller stops, all that is ahead is cancelled.
+were bundled; only a bundle that is lost or cancelled fails as a whole, at its first element. What is sent
+when is for `reading_ahead`; once the generator is closed, all that is ahead is cancelled.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ import sys
 from collections import deque
 from collections.abc import Generator, Iterable, Iterator, Sequence
 from itertools import chain, islice
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, NoReturn
 
 from cloudburst_nb.arguments import plain_arguments
 from cloudburst_nb.calling import Caller, is_at_hand, rows_in
@@ -20,13 +21,14 @@ from cloudburst_nb.cancelling import cancel_all
 from cloudburst_nb.failures import exception_of
 from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.interrupting import shorten
-from cloudburst_nb.reading_ahead import ROWS_MAX, SPAN_MS_MIN, Pace, ReadAhead, calls_max
+from cloudburst_nb.picture import Picture
+from cloudburst_nb.reading_ahead import LENGTH_MAX, SPAN_MS_MIN, ReadAhead, Sizing, calls_max
 from cloudburst_nb.sessions import current, resume
 from cloudburst_runtime.bundles import (
     BUNDLE_BYTES,
     ITEM_BYTES_MAX,
-    Given,
-    Row,
+    Element,
+    Returned,
     alone,
     bundle_of,
     encoded,
@@ -39,6 +41,8 @@ from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.triage import NUMBERS
 
 Arguments = tuple[Any, ...]
+Apart = Args | Arguments
+"""Those of an element that has a call of its own: encoded, unless a future is among them."""
 Values = Generator[Any, None, None]
 
 
@@ -53,8 +57,8 @@ def values_of(client: Caller, spec: FunctionSpec, iterables: Sequence[Iterable[A
         values = _one_by_one(client, spec.name, rows, contextvars.copy_context())
     else:
         source = _Source(client, spec.name, rows, all(map(is_at_hand, iterables)))
-        pace = Pace(1 if spec.batching or spec.timeout is not None else ROWS_MAX)
-        values = _Bundling(client, spec.name, source, pace, rows_in(iterables)).values()
+        sizing = Sizing(1 if spec.batching or spec.timeout is not None else LENGTH_MAX)
+        values = _Bundling(client, spec.name, source, sizing, rows_in(iterables)).values()
     values.__qualname__ = f"{spec.name}.imap"  # type: ignore[attr-defined]
     return values
 
@@ -74,34 +78,31 @@ def _one_by_one(client: Caller, name: str, rows: Iterator[Arguments], context: c
             if not ahead:
                 break
             ahead[0].exception()
-            _show_printed(ahead[0])
+            _show(ahead[0])
             yield ahead.popleft().get()
     finally:
         cancel_all(ahead)
     if error is not None:
-        shorten(error)
-        raise error
+        _raise(error)
 
 
 class _Piece(NamedTuple):
-    """A call that is under way; ``rows``: of a bundle."""
+    """A call that is under way, and its elements if it is a bundle."""
 
     start: int
-    rows: list[Row] | None
+    bundled: list[Element]
 
 
 class _Bundling:
     """Short calls go in bundles. ``length``: how many elements there are at most; 0 if that is not known."""
 
-    def __init__(self, client: Caller, name: str, source: _Source, pace: Pace, length: int) -> None:
+    def __init__(self, client: Caller, name: str, source: _Source, sizing: Sizing, length: int) -> None:
         self._client, self._name, self._source = client, name, source
-        self._pace, self._length = pace, length
+        self._sizing, self._length = sizing, length
         self._ahead = ReadAhead(client._shell.core.config)
         self._running: dict[CloudburstFuture, _Piece] = {}
         self._arrived: deque[CloudburstFuture] = deque()
-        self._ended: dict[int, tuple[CloudburstFuture, Given | None]] = {}
-        self._error: Exception | None = None
-        """Why there is no further element."""
+        self._ended: dict[int, tuple[CloudburstFuture, Returned]] = {}
 
     def values(self) -> Values:
         """One piece is drawn for each that is taken, and more only while the caller has to wait."""
@@ -110,21 +111,20 @@ class _Bundling:
             while ahead.position < ahead.end:
                 while self._arrived:
                     self._take(self._arrived.popleft())
-                while (rest := ahead.next_rest(self._pace.rows)) is not None:
-                    self._send_rows(*rest)
+                while (rest := ahead.next_rest(self._sizing.length)) is not None:
+                    self._send(*rest)
                 if draws := ahead.may_draw():
                     self._draw()
                 if ahead.position in self._ended:
                     yield from self._next_values()
                 elif not draws:
                     self._wait()
-                elif not self._pace.is_known:
+                elif not self._sizing.is_known:  # the sooner that is, the fewer calls go one by one
                     self._client._shell.loop.glance()
         finally:
             cancel_all(self._running)
-        if self._error is not None:
-            shorten(self._error)
-            raise self._error
+        if self._source.error is not None:
+            _raise(self._source.error)
 
     def _wait(self) -> None:
         shell = self._client._shell
@@ -135,115 +135,138 @@ class _Bundling:
 
     def _draw(self) -> None:
         """Send the next elements: as many as make a bundle, or as are at hand."""
-        rows: list[Row] = []
-        apart, ahead = None, self._ahead
-        try:
-            apart = self._source.fill(rows, self._pace.rows)
-        except Exception as error:
-            self._error = error
-        self._send_rows(ahead.drawn, rows)
+        ahead, source = self._ahead, self._source
+        elements, apart = source.draw(self._sizing.length)
+        self._send(ahead.drawn, elements)
         if apart is not None:
             try:
-                self._call(_Piece(ahead.drawn, None), apart)
+                self._call(_Piece(ahead.drawn, []), apart)
             except Exception as error:  # what is beside a future is encoded only now
-                self._error = error
-        if self._error is not None or not (rows or apart):
+                source.error = error
+        if source.error is not None or not (elements or apart):
             ahead.stop_at(ahead.drawn)
 
-    def _send_rows(self, start: int, rows: list[Row]) -> None:
-        if len(rows) > 1:
-            self._call(_Piece(start, rows), bundle_of(rows, self._pace.span_ms))
-        elif rows:
-            self._call(_Piece(start, None), alone(rows[0]))
+    def _send(self, start: int, elements: list[Element]) -> None:
+        if len(elements) > 1:
+            self._call(_Piece(start, elements), bundle_of(elements, self._sizing.span_ms))
+        elif elements:
+            self._call(_Piece(start, []), alone(elements[0]))
 
-    def _call(self, piece: _Piece, args: Args | Arguments) -> None:
-        future = self._client._call_outside(self._name, args)
-        nbytes = args.value.nbytes if isinstance(args, Args) else 0
+    def _call(self, piece: _Piece, args: Apart) -> None:
+        future = self._client._call_sessionless(self._name, args)
         self._running[future] = piece
-        self._ahead.sent(piece.start, len(piece.rows) if piece.rows else 1, nbytes)
+        nbytes = args.value.nbytes if isinstance(args, Args) else 0
+        self._ahead.sent(piece.start, len(piece.bundled) or 1, nbytes)
         future._subscribe(self._arrived.append)
 
     # ------------------------------------------------------------ receiving
 
     def _take(self, future: CloudburstFuture) -> None:
         """A call has ended."""
-        (start, rows), result, ahead = self._running.pop(future), future._result, self._ahead
+        (start, bundled), result, ahead = self._running.pop(future), future._result, self._ahead
         assert result is not None
         nbytes = 0 if result.value is None else result.value.nbytes
+        nbytes += sum(len(step.stdout) + len(step.stderr) for step in result.steps)
         ahead.ended(start, nbytes)
-        given = Given(*future.get()) if rows and future.exception() is None else None
-        self._ended[start] = future, given
-        count = 1 if given is None else len(given.results)
-        if result.failure is not None or (rows and given is None):
-            ahead.stop_at(start + 1)
-        elif given is not None and given.failure is not None:
-            ahead.stop_at(start + count + 1)
+        if result.failure is not None:
+            returned = Returned([], False, result.failure)
         else:
-            ahead.put_back(start + count, rows[count:] if rows else [])
-            step, left = result.steps[-1], self._length - ahead.drawn if self._length else None
-            self._pace.note(count, step.ended - step.started, nbytes, left)
+            returned = Returned(*future.get()) if bundled else Returned([future], True, None)
+        self._ended[start], count = (future, returned), len(returned.results)
+        if returned.failure is not None:
+            ahead.stop_at(start + count + 1)
+            return
+        ahead.put_back(start + count, bundled[count:])
+        step, left = result.steps[-1], self._length - ahead.drawn if self._length else None
+        self._sizing.note(count, step.ended - step.started, nbytes, left)
 
     def _next_values(self) -> Iterable[Any]:
-        future, given = self._ended.pop(self._ahead.position)
-        _show_printed(future)
-        self._ahead.taken(1 if given is None else len(given.results))
-        if given is None:
-            return [future.get()]
-        return _opened(future, given) if given.has_encoded or given.failure else given.results
+        future, returned = self._ended.pop(self._ahead.position)
+        _show(future)
+        self._ahead.taken(len(returned.results))
+        return _opened(future, returned) if returned.has_encoded or returned.failure else returned.results
 
 
-def _opened(future: CloudburstFuture, given: Given) -> Iterator[Any]:
-    for result in given.results:
+def _opened(future: CloudburstFuture, returned: Returned) -> Iterator[Any]:
+    """The values of a call; of one that is no bundle, the future stands for its only one."""
+    for result in returned.results:
         if type(result) is bytes:
             yield pickle.loads(result)
+        elif type(result) is list:
+            yield future._decoded(value_of(result))
         else:
-            yield future._decoded(value_of(result)) if type(result) is list else result
-    if given.failure is not None:
-        error = exception_of(given.failure)
-        shorten(error)
-        raise error
+            yield future.get() if result is future else result
+    if returned.failure is not None:
+        _raise(exception_of(returned.failure))
 
 
-def _show_printed(future: CloudburstFuture) -> None:
-    """The caller has no future to ask for that."""
-    for step in future._result.steps if future._result else ():
+def _raise(error: BaseException) -> NoReturn:
+    shorten(error)
+    raise error
+
+
+def _show(future: CloudburstFuture) -> None:
+    """What a call has printed and, in a notebook, drawn: the caller has no future to ask for that."""
+    for step in future._steps():
         if step.stdout:
             sys.stdout.write(step.stdout)
         if step.stderr:
             sys.stderr.write(step.stderr)
+        if step.figures and "IPython" in sys.modules and sys.modules["IPython"].get_ipython() is not None:
+            from IPython.display import display
+
+            for figure in step.figures:
+                display(Picture(figure))  # type: ignore[no-untyped-call]
 
 
 class _Source:
     """The elements, as they are when they are drawn.
 
-    ``is_at_hand``: drawing takes no time and runs none of the caller's code.
+    Attributes
+    ----------
+    error
+        Why there is no further one.
     """
 
     def __init__(self, client: Caller, name: str, rows: Iterator[Arguments], is_at_hand: bool) -> None:
+        """``is_at_hand``: drawing takes no time and runs none of the caller's code."""
         self._settled, self._name, self._rows = client._shell.settled, name, rows
-        self._is_at_hand = self._had_numbers = is_at_hand
+        self._is_at_hand = self._has_only_numbers = is_at_hand
+        self.error: Exception | None = None
 
-    def fill(self, rows: list[Row], count: int) -> Args | Arguments | None:
-        """Add up to so many. Returns the element after them, if it was drawn and needs a call of its own."""
-        if self._had_numbers:
-            drawn = list(islice(self._rows, count))
-            if NUMBERS.issuperset(map(type, chain.from_iterable(drawn))):
-                rows += drawn
-                return None
-            self._had_numbers, self._rows = False, chain(drawn, self._rows)
+    def draw(self, count: int) -> tuple[list[Element], Apart | None]:
+        """Up to so many for a bundle; and the one after them, if that was drawn and is not for one."""
+        elements: list[Element] = []
+        try:
+            if self._has_only_numbers and (numbers := self._numbers(count)):
+                return numbers, None
+            return elements, self._fill(elements, count)
+        except Exception as error:
+            self.error = error
+            return elements, None
+
+    def _numbers(self, count: int) -> list[Any]:
+        """The next ones, if nothing else is in them: they need not be looked at one by one."""
+        drawn = list(islice(self._rows, count))
+        if NUMBERS.issuperset(map(type, chain.from_iterable(drawn))):
+            return drawn
+        self._has_only_numbers, self._rows = False, chain(drawn, self._rows)
+        return []
+
+    def _fill(self, elements: list[Element], count: int) -> Apart | None:
         room, until = BUNDLE_BYTES, monotonic() + SPAN_MS_MIN / 1000
         plain, series = PlainPickles(ITEM_BYTES_MAX), Series() if self._is_at_hand else None
         for row in islice(self._rows, count):
-            if (nbytes := _size_if_bare(row)) < ITEM_BYTES_MAX:
-                rows.append(row)
+            if (nbytes := _size_if_bare(row)) is not None:
+                elements.append(row)
             elif (pickled := plain.of((row, {}))) is not None:
-                rows.append(pickled)
+                elements.append(pickled)
                 nbytes = len(pickled)
             else:
                 args = plain_arguments(self._name, row, {}, self._settled, series)
                 if args is None or args.refs or args.value.shared or args.value.nbytes > ITEM_BYTES_MAX:
                     return args or row
-                rows.append(encoded(args.value))
+                elements.append(encoded(args.value))
                 nbytes = args.value.nbytes
             room -= nbytes
             if room <= 0 or monotonic() > until:
@@ -251,12 +274,12 @@ class _Source:
         return None
 
 
-def _size_if_bare(row: Arguments) -> int:
-    """The length of its texts; if there is more in it than these and numbers, `ITEM_BYTES_MAX`."""
+def _size_if_bare(row: Arguments) -> int | None:
+    """The length of its texts, if there is nothing but these and numbers, and it is small."""
     nbytes = 0
     for arg in row:
         if type(arg) is str or type(arg) is bytes:
             nbytes += len(arg)
         elif type(arg) not in NUMBERS:
-            return ITEM_BYTES_MAX
-    return nbytes
+            return None
+    return nbytes if nbytes < ITEM_BYTES_MAX else None

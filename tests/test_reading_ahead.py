@@ -8,11 +8,11 @@ from cloudburst_nb import reading_ahead
 from cloudburst_nb.reading_ahead import (
     AHEAD_BYTES_MAX,
     KNOWN_MIN,
-    ROWS_MAX,
+    LENGTH_MAX,
     SPAN_MS_MAX,
     SPAN_MS_MIN,
-    Pace,
     ReadAhead,
+    Sizing,
     calls_max,
 )
 from cloudburst_runtime.bundles import BUNDLE_BYTES
@@ -96,7 +96,7 @@ def test_a_rest_goes_in_ever_smaller_shares_however_quick_its_function_seems():
     _, rows = send(ahead, 21)
     ahead.stop_at(21)
     ahead.put_back(1, rows[1:])
-    assert [len(rows) for _, rows in fill(ahead, count=ROWS_MAX)] == [5, 3, 3, 2, *[1] * 7]
+    assert [len(rows) for _, rows in fill(ahead, count=LENGTH_MAX)] == [5, 3, 3, 2, *[1] * 7]
 
 
 def test_behind_a_failure_nothing_more_is_sent_but_before_it():
@@ -109,18 +109,18 @@ def test_behind_a_failure_nothing_more_is_sent_but_before_it():
 
 
 def test_a_few_quick_calls_make_no_bundle():
-    pace, rows = Pace(), []
+    sizing, rows = Sizing(), []
     for _ in range(KNOWN_MIN):
-        pace.note(1, 0.0, 0)
-        rows.append(pace.rows)
-    assert rows == [1] * (KNOWN_MIN - 1) + [ROWS_MAX]
+        sizing.note(1, 0.0, 0)
+        rows.append(sizing.length)
+    assert rows == [1] * (KNOWN_MIN - 1) + [LENGTH_MAX]
 
 
 def test_bundles_are_as_long_as_their_time_or_their_results_allow():
-    by_time, by_size = Pace(), Pace()
+    by_time, by_size = Sizing(), Sizing()
     by_time.note(100, 2 * SPAN_MS_MIN, BUNDLE_BYTES)
     by_size.note(100, SPAN_MS_MIN, 4 * BUNDLE_BYTES)
-    assert (by_time.rows, by_size.rows) == (50, 25)
+    assert (by_time.length, by_size.length) == (50, 25)
 
 
 @pytest.mark.parametrize(
@@ -134,16 +134,16 @@ def test_bundles_are_as_long_as_their_time_or_their_results_allow():
     ],
 )
 def test_they_take_the_longer_the_more_is_left_or_else_has_been(done, left, span_ms):
-    pace = Pace()
-    pace.note(done, float(done), 0, left)
-    assert (pace.span_ms, pace.rows) == (span_ms, span_ms)
+    sizing = Sizing()
+    sizing.note(done, float(done), 0, left)
+    assert (sizing.span_ms, sizing.length) == (span_ms, span_ms)
 
 
 def test_one_slow_call_makes_them_short_at_once_and_is_soon_forgotten():
-    pace = Pace()
-    pace.note(ROWS_MAX, 0.1, 0)
-    pace.note(1, 50_000.0, 0)
-    assert pace.rows == 1
+    sizing = Sizing()
+    sizing.note(LENGTH_MAX, 0.1, 0)
+    sizing.note(1, 50_000.0, 0)
+    assert sizing.length == 1
     for _ in range(16):
-        pace.note(pace.rows, 0.0, 0)
-    assert pace.rows > 100
+        sizing.note(sizing.length, 0.0, 0)
+    assert sizing.length > 100

@@ -3,8 +3,8 @@
 Law: no two of its calls have an object in common, nor does one see what is later done to its arguments or its
 result. So all but numbers and texts is encoded by itself, at once, and lies in the bundle as bytes.
 
-A bundle is a call like any other, whose one argument is named `ROWS`; only the sandbox knows it for what it
-is. (I. Raicu et al., "Falkon: a Fast and Light-weight tasK executiON framework", SC 2007, section 3.4.)
+A bundle is a call like any other, whose one argument is named `ELEMENTS`; only the sandbox knows it for what
+it is. (Task bundling: I. Raicu et al., "Falkon: a Fast and Light-weight tasK executiON framework", SC 2007.)
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 from cloudburst_runtime.messages import Args, Failure
 from cloudburst_runtime.values import Value
 
-ROWS = "<bundle>"
+ELEMENTS = "<bundle>"
 """No parameter has this name."""
 
 BUNDLE_BYTES = 250_000
@@ -23,22 +23,22 @@ BUNDLE_BYTES = 250_000
 OVERRUN = 2
 """One ends early that has given so many times that, or has run so many times as long as it was meant to."""
 ITEM_BYTES_MAX = 60_000
-"""Larger arguments and results are not copied into one: they may go by way of shared memory."""
+"""Larger arguments have a call of their own, and larger results are not copied: shared memory has them."""
 
 Encoded = list[Any]
 """The pickle of a `Value`, and its buffers."""
-Row = tuple[Any, ...] | bytes | Encoded
+Element = tuple[Any, ...] | bytes | Encoded
 """The arguments of one call: numbers and texts as they are, else what `Args.value` would be. That is bare
 bytes if it is a pickle that names nothing."""
 
 
-class Given(NamedTuple):
+class Returned(NamedTuple):
     """What the first calls of a bundle gave. The others have not run, but for one that has failed.
 
     Attributes
     ----------
     results
-        Numbers and strings as they are, others as in a `Row`.
+        Numbers and strings as they are, others as in a `Element`.
     has_encoded
         Whether there are others.
     failure
@@ -50,16 +50,16 @@ class Given(NamedTuple):
     failure: Failure | None
 
 
-def bundle_of(rows: list[Row], span_ms: float) -> Args:
+def bundle_of(elements: list[Element], span_ms: float) -> Args:
     """The arguments of the call that makes these, and is meant to take so long."""
-    return Args(Value(pickle.dumps(((), {ROWS: (rows, span_ms)}), 5)))
+    return Args(Value(pickle.dumps(((), {ELEMENTS: (elements, span_ms)}), 5)))
 
 
-def alone(row: Row) -> Args:
+def alone(element: Element) -> Args:
     """The arguments of one of them, for a call of its own."""
-    if isinstance(row, list):
-        return Args(value_of(row))
-    return Args(Value(row if isinstance(row, bytes) else pickle.dumps((row, {}), 5)))
+    if isinstance(element, list):
+        return Args(value_of(element))
+    return Args(Value(element if isinstance(element, bytes) else pickle.dumps((element, {}), 5)))
 
 
 def encoded(value: Value) -> Encoded:

@@ -14,9 +14,9 @@ import io
 import pickle
 import struct
 from collections.abc import Iterable, Mapping
-from itertools import accumulate
+from itertools import accumulate, takewhile
 from types import SimpleNamespace
-from typing import Any, TypeVar, final
+from typing import Any, TypeVar, cast, final
 
 from . import arrays
 from .uncollected import uncollected
@@ -92,14 +92,7 @@ def plain_pickles(items: list[Any], bytes_max: int) -> list[bytes]:
     >>> [*map(pickle.loads, plain_pickles([1, {"a": [2]}, range(3), 4], 100))]
     [1, {'a': [2]}]
     """
-    written: list[bytes] = []
-    pickler, count = _PlainPickler(_short_file(written, bytes_max), 5), 0
-    with contextlib.suppress(pickle.PicklingError, RecursionError):
-        for item in items:
-            pickler.dump(item)
-            pickler.clear_memo()
-            count += 1
-    return written[:count]
+    return cast("list[bytes]", list(takewhile(bool, map(PlainPickles(bytes_max).of, items))))
 
 
 class PlainPickles:

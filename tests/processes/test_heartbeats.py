@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import threading
 import time
 
@@ -10,7 +9,8 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_runtime import inplace
-from cloudburst_runtime.scheduler.pool import OVERDUE_MS
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.scheduler.pool import OVERDUE_MS, Pool
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.loop import REPORT_MS
 from tests.processes.watching import eventually
@@ -21,9 +21,10 @@ pytestmark = pytest.mark.usefixtures("alone")
 @pytest.mark.parametrize("how", ["in a long call", "beside a thread that waits for mail", "after a call"])
 def test_whatever_it_does(how, tmp_path):
     def look():
-        board = inplace.is_calling.__self__
+        pool = Pool(Config())
+        pool.beat_due = inplace.is_calling.__self__.beat_due
         time.sleep(2 * (REPORT_MS + OVERDUE_MS) / 1000)  # until one heartbeat alone would be overdue
-        while (board.beat_due(inplace.executor) or math.inf) < now_ms() - OVERDUE_MS:
+        while pool.is_overdue(inplace.executor, now_ms()):
             time.sleep(0.01)
         (tmp_path / "reads").touch()
 

@@ -15,8 +15,9 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.errors import ExecutorLost, RuntimeUnavailable, SerializationError
-from cloudburst_nb.reading_ahead import AHEAD_PIECES_MAX, ROWS_MAX, SPAN_MS_MAX
+from cloudburst_nb.reading_ahead import CALLS_MIN, LENGTH_MAX, SPAN_MS_MAX
 from cloudburst_runtime.bundles import OVERRUN
+from cloudburst_runtime.executor import figures
 from tests.processes.watching import eventually
 
 MANY = 3_000
@@ -28,7 +29,7 @@ TOO_LONG = 1.1 * OVERRUN * SPAN_MS_MAX / 1000
 def until_it_raises(values):
     got = []
     try:
-        got.extend(values)
+        got.extend(itertools.islice(values, 10_000_000))
     except BaseException as error:
         return got, error
     raise AssertionError("it has raised nothing")
@@ -109,6 +110,21 @@ class TestValues:
         out, err = capsys.readouterr()
         assert (out.split(), err.split()) == tuple([str(x) for x in range(at, MANY, 2)] for at in (0, 1))
 
+    def test_none_of_it_is_left_out_for_what_others_have_printed(self, capsys):
+        list(cb.function(lambda x: x < MANY or print("." * 5_000), name="wordy").imap(range(MANY + 1_000)))
+        assert capsys.readouterr().out.count(".") == 5_000_000
+
+    def test_figures_are_shown_in_a_notebook(self, monkeypatch):
+        @cb.function
+        def drawn(x):
+            figures.shown.append(b"%d" % x)
+
+        shown = []
+        monkeypatch.setattr("IPython.get_ipython", object)
+        monkeypatch.setattr("IPython.display.display", shown.append)
+        list(drawn.imap(range(3)))
+        assert [picture._repr_png_() for picture in shown] == [b"0", b"1", b"2"]
+
     def test_each_call_begins_where_the_function_was_made(self, tmp_path):
         @cb.function
         def moves(x):
@@ -130,7 +146,7 @@ class TestValues:
 
         assert set(forks.imap(range(MANY + 20))) == {0}
 
-    def test_calls_that_turn_out_to_be_slow_are_shared_out(self):
+    def test_calls_that_turn_out_to_be_slow_end_their_bundles(self):
         @cb.function
         def turns(cloudburst, x):
             if x >= MANY:
@@ -212,14 +228,15 @@ class TestEnds:
         deadly = cb.function(lambda x: os._exit(1) if x == MANY else x, name="deadly", timeout=timeout)
         got, error = until_it_raises(deadly.imap(range(2 * MANY)))
         assert (got, type(error)) == (list(range(len(got))), ExecutorLost)
+        assert MANY - LENGTH_MAX < len(got) <= MANY
 
-    def test_an_endless_iterable_is_drawn_a_bounded_way_ahead(self, timeout):
+    def test_an_endless_iterable_is_drawn_only_as_values_are_taken(self, timeout):
         numbers = itertools.count()
-        values = cb.function(lambda x: x, name="same", timeout=timeout).imap(numbers)
+        values = cb.function(lambda x: time.sleep(60 * (x > 1)), name="nap", timeout=timeout).imap(numbers)
         assert next(numbers) == 0
-        assert list(itertools.islice(values, MANY)) == list(range(1, MANY + 1))
+        next(values)
         values.close()
-        assert next(numbers) < MANY + (AHEAD_PIECES_MAX + 2) * ROWS_MAX
+        assert next(numbers) <= CALLS_MIN + 3
 
     @pytest.mark.parametrize("timeout", ["in bundles", "with a time-out"], indirect=True)
     def test_values_do_not_lag_far_behind_a_slow_iterable(self, timeout):

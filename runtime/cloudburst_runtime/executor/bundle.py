@@ -17,7 +17,7 @@ from cloudburst_runtime.bundles import (
     BUNDLE_BYTES,
     ITEM_BYTES_MAX,
     OVERRUN,
-    Row,
+    Element,
     encoded,
     uncopied,
     value_of,
@@ -46,13 +46,13 @@ class Bundle:
         self._room_bytes = OVERRUN * BUNDLE_BYTES
 
     def run(self, call: Callable[..., Any], leading: list[Any], argument: Any) -> tuple[Any, ...]:
-        """The fields of what is `Given`; ``leading``: the user library, if each call gets that."""
+        """The fields of what is `Returned`; ``leading``: the user library, if each call gets that."""
         if self._task.batching:
             raise TypeError("the function was replaced by one that takes batches: begin its imap() again")
-        rows, span_ms = argument
+        elements, span_ms = argument
         until = (self._started + OVERRUN * span_ms) / 1000
         try:
-            self._call_each(partial(call, *leading) if leading else call, rows, until)
+            self._call_each(partial(call, *leading) if leading else call, elements, until)
         except BaseException as error:
             self._sandbox.in_user_code = False
             if self._task.cancelled:
@@ -60,11 +60,11 @@ class Bundle:
             self._failure = self._sandbox.failure_of(error, self._task, self._started)
         return self._results, self._has_encoded, self._failure
 
-    def _call_each(self, call: Callable[..., Any], rows: list[Row], until: float) -> None:
+    def _call_each(self, call: Callable[..., Any], elements: list[Element], until: float) -> None:
         sandbox, keep, modules = self._sandbox, self._results.append, sys.modules
-        where = sandbox.whereabouts
-        for row in rows:
-            result = call(*(row if type(row) is tuple else self._decoded(row)))
+        where, out, err = sandbox.whereabouts, sandbox.streams.stdout, sandbox.streams.stderr
+        for element in elements:
+            result = call(*(element if type(element) is tuple else self._decoded(element)))
             if type(result) is CoroutineType:
                 result = sandbox.complete(result)
             if type(result) in NUMBERS:
@@ -73,11 +73,13 @@ class Bundle:
                 return
             if sandbox.forked or PYPLOT in modules or not where.hears:
                 self._outside(sandbox.tidy)
-            if where.strayed or monotonic() > until:
+            if where.strayed or monotonic() > until or out.size + err.size > BUNDLE_BYTES:
                 return
 
-    def _decoded(self, row: Any) -> Any:
-        return (pickle.loads(row) if type(row) is bytes else self._outside(decode_own, value_of(row)))[0]
+    def _decoded(self, element: Any) -> Any:
+        return (
+            pickle.loads(element) if type(element) is bytes else self._outside(decode_own, value_of(element))
+        )[0]
 
     def _keep(self, result: Any) -> bool:
         """Returns whether there is room for more."""

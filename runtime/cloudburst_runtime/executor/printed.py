@@ -43,7 +43,7 @@ class Printed(io.TextIOBase):
     """
 
     # Looked at with each write, and after each function: the `__dict__` of a stream is slow.
-    __slots__ = ("_half", "_size", "_tail", "_tail_size", "parts")
+    __slots__ = ("_half", "_tail", "_tail_size", "parts", "size")
 
     def __init__(self, fd: int, bytes_max: int) -> None:
         super().__init__()
@@ -51,7 +51,7 @@ class Printed(io.TextIOBase):
         self.name = "<stdout>" if fd == 1 else "<stderr>"
         self._half = bytes_max // 2
         self.parts: list[str] = []
-        self._size = 0
+        self.size = 0
         self._tail: list[str] = []
         self._tail_size = 0
         self._dropped = 0
@@ -72,14 +72,14 @@ class Printed(io.TextIOBase):
     def write(self, text: str) -> int:
         if not isinstance(text, str):
             raise TypeError(f"write() argument must be str, not {type(text).__name__}")
-        count, room = len(text), self._half - self._size
+        count, room = len(text), self._half - self.size
         if count <= room:
             self.parts.append(text)
-            self._size += count
+            self.size += count
             return count
         if room > 0:
             self.parts.append(text[:room])
-            self._size += room
+            self.size += room
             text = text[room:]
         self._tail.append(text)
         self._tail_size += len(text)
@@ -117,17 +117,17 @@ class Printed(io.TextIOBase):
 
     def _clear(self) -> None:
         self.parts, self._tail = [], []
-        self._size = self._tail_size = self._dropped = 0
+        self.size = self._tail_size = self._dropped = 0
 
     @contextlib.contextmanager
     def aside(self) -> Iterator[None]:
         """Begin anew, and afterwards go on from what is kept now."""
-        kept = self.parts, self._size, self._tail, self._tail_size, self._dropped
+        kept = self.parts, self.size, self._tail, self._tail_size, self._dropped
         self._clear()
         try:
             yield
         finally:
-            self.parts, self._size, self._tail, self._tail_size, self._dropped = kept
+            self.parts, self.size, self._tail, self._tail_size, self._dropped = kept
 
     def fileno(self) -> int:
         return self._fd

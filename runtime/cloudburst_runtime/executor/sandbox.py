@@ -24,7 +24,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cloudburst_runtime import bytecode, definitions, editions, inplace, payload
-from cloudburst_runtime.bundles import ROWS
+from cloudburst_runtime.bundles import ELEMENTS
 from cloudburst_runtime.config import GRACE_MS
 from cloudburst_runtime.errors import CloudburstError, SerializationError
 from cloudburst_runtime.executor import arguments, bundle, failures, figures, hints, races, setbacks
@@ -278,8 +278,8 @@ class Sandbox:
             self.in_user_code = True
             if task.cancelled and self.is_unwanted(task):
                 raise Interrupted  # before there was anything to interrupt
-            if kwargs and ROWS in kwargs:
-                result = bundle.Bundle(self, task, started).run(loaded.call, args, kwargs[ROWS])
+            if kwargs and ELEMENTS in kwargs:
+                result = bundle.Bundle(self, task, started).run(loaded.call, args, kwargs[ELEMENTS])
             else:
                 result = loaded.call(*args, **kwargs)
             if type(result) is CoroutineType:

@@ -189,7 +189,7 @@ class Pool:
         self.is_waiting: Callable[[PeerName], bool | None] = lambda executor: None
         """The same whether it waits for them just now; None: there is no hint."""
         self.beat_due: Callable[[PeerName], Millis | None] = lambda executor: None
-        """A hint when its next heartbeat is; None: it runs no user code, or there is no hint."""
+        """A hint when its next heartbeat is, perhaps never; None: no user code runs, or nobody knows."""
         self._count = 0
         self.reserve = Reserve(self.maximum, config.cores)
         self.nesting = self.reserve.nesting

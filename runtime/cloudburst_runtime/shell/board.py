@@ -82,7 +82,8 @@ class Board:
         return Heartbeat(self._dues[place : place + 1], self._listeners[place : place + 1])
 
     def beat_due(self, name: PeerName) -> Millis | None:
-        """When the next heartbeat of this executor is; None if it runs no user code."""
+        """When the next heartbeat of this executor is: infinity while it has listeners, None if it runs no
+        user code."""
         mark = crc32(name.encode())
         place = mark % PLACES
         due = self._dues[place]
