@@ -262,7 +262,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
             _check_timeout(timeout)
         assert self._result is not None
         if self._result.failure is None and self._items().has(index):
-            return self._decoded(self._items().item(index))
+            return self._read(decode_own, self._items().item(index).frozen())
         return pick(self.get(), index)
 
     def _wait(self, timeout: float | None) -> None:
@@ -303,11 +303,11 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
             self._exception = self._unreadable(error)
             self._value = None
 
-    def _decoded(self, item: Value) -> Any:
+    def _read(self, load: Callable[[Any], Any], item: Value | bytes) -> Any:
         try:
-            return decode_own(item.frozen())
+            return load(item)
         except Exception as error:
-            if not fails(decode_own, item.frozen()):
+            if not fails(load, item):
                 raise
             unreadable = self._unreadable(error)
         raise unreadable

@@ -17,6 +17,7 @@ from math import inf
 
 from cloudburst_runtime.bundles import BUNDLE_BYTES, Element
 from cloudburst_runtime.config import Config
+from cloudburst_runtime.glossary import Glossary
 
 LENGTH_MAX = 1_024
 """Longer bundles save nothing, and client and executor would wait for each other."""
@@ -109,24 +110,24 @@ class ReadAhead:
         """Pieces that were sent and not taken, in order."""
         self._sizes: dict[int, int] = {}
         self._nbytes = 0
-        self._rests: list[tuple[int, list[Element]]] = []
+        self._rests: list[tuple[int, list[Element], Glossary]] = []
         """A heap: what was sent, and has not run."""
 
     def may_draw(self) -> bool:
         """Whether there is room for new elements."""
         return self._has_room(self.drawn)
 
-    def next_rest(self, count: int) -> tuple[int, list[Element]] | None:
+    def next_rest(self, count: int) -> tuple[int, list[Element], Glossary] | None:
         """Take up to so many elements of the first rest, if there is room for them.
 
         They are a share of it at most: the call before them was slow, and so may all these be.
         """
         if not (self._rests and self._has_room(self._rests[0][0])):
             return None
-        start, elements = heappop(self._rests)
+        start, elements, glossary = heappop(self._rests)
         count = max(1, min(count, len(elements) // self._near_max))
-        self.put_back(start + count, elements[count:])
-        return start, elements[:count]
+        self.put_back(start + count, elements[count:], glossary)
+        return start, elements[:count], glossary
 
     def _has_room(self, start: int) -> bool:
         if start >= self.end or self._running >= self._running_max:
@@ -134,10 +135,10 @@ class ReadAhead:
         is_full = len(self._held) >= AHEAD_PIECES_MAX or self._nbytes >= AHEAD_BYTES_MAX
         return not is_full or bisect_left(self._held, start) < self._near_max
 
-    def put_back(self, start: int, elements: list[Element]) -> None:
+    def put_back(self, start: int, elements: list[Element], glossary: Glossary) -> None:
         """These are to be sent again."""
         if elements:
-            heappush(self._rests, (start, elements))
+            heappush(self._rests, (start, elements, glossary))
 
     def sent(self, start: int, count: int, nbytes: int) -> None:
         """A piece is under way, with so many bytes of arguments."""

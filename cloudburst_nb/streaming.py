@@ -8,14 +8,13 @@ when is for `reading_ahead`; once the generator is closed, all that is ahead is 
 from __future__ import annotations
 
 import contextvars
-import pickle
 import sys
 from collections import deque
 from collections.abc import Generator, Iterable, Iterator, Sequence
 from itertools import chain, islice
 from typing import Any, NamedTuple, NoReturn
 
-from cloudburst_nb.arguments import plain_arguments
+from cloudburst_nb.arguments import FILLED_IN, plain_arguments
 from cloudburst_nb.calling import Caller, is_at_hand, rows_in
 from cloudburst_nb.cancelling import cancel_all
 from cloudburst_nb.failures import exception_of
@@ -34,11 +33,12 @@ from cloudburst_runtime.bundles import (
     encoded,
     value_of,
 )
+from cloudburst_runtime.glossary import Glossary, ItemPickles, reader
 from cloudburst_runtime.messages import Args, FunctionSpec
-from cloudburst_runtime.parted import PlainPickles
 from cloudburst_runtime.series import Series
 from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.triage import NUMBERS
+from cloudburst_runtime.values import decode_own
 
 Arguments = tuple[Any, ...]
 Apart = Args | Arguments
@@ -91,6 +91,7 @@ class _Piece(NamedTuple):
 
     start: int
     bundled: list[Element]
+    glossary: Glossary
 
 
 class _Bundling:
@@ -136,21 +137,21 @@ class _Bundling:
     def _draw(self) -> None:
         """Send the next elements: as many as make a bundle, or as are at hand."""
         ahead, source = self._ahead, self._source
-        elements, apart = source.draw(self._sizing.length)
-        self._send(ahead.drawn, elements)
+        elements, glossary, apart = source.draw(self._sizing.length)
+        self._send(ahead.drawn, elements, glossary)
         if apart is not None:
             try:
-                self._call(_Piece(ahead.drawn, []), apart)
+                self._call(_Piece(ahead.drawn, [], []), apart)
             except Exception as error:  # what is beside a future is encoded only now
                 source.error = error
         if source.error is not None or not (elements or apart):
             ahead.stop_at(ahead.drawn)
 
-    def _send(self, start: int, elements: list[Element]) -> None:
-        if len(elements) > 1:
-            self._call(_Piece(start, elements), bundle_of(elements, self._sizing.span_ms))
+    def _send(self, start: int, elements: list[Element], glossary: Glossary) -> None:
+        if len(elements) > 1 or glossary:
+            self._call(_Piece(start, elements, glossary), bundle_of(elements, glossary, self._sizing.span_ms))
         elif elements:
-            self._call(_Piece(start, []), alone(elements[0]))
+            self._call(_Piece(start, [], []), alone(elements[0]))
 
     def _call(self, piece: _Piece, args: Apart) -> None:
         future = self._client._call_sessionless(self._name, args)
@@ -163,20 +164,20 @@ class _Bundling:
 
     def _take(self, future: CloudburstFuture) -> None:
         """A call has ended."""
-        (start, bundled), result, ahead = self._running.pop(future), future._result, self._ahead
+        (start, bundled, glossary), result, ahead = self._running.pop(future), future._result, self._ahead
         assert result is not None
         nbytes = 0 if result.value is None else result.value.nbytes
         nbytes += sum(len(step.stdout) + len(step.stderr) for step in result.steps)
         ahead.ended(start, nbytes)
         if result.failure is not None:
-            returned = Returned([], False, result.failure)
+            returned = Returned([], False, result.failure, [])
         else:
-            returned = Returned(*future.get()) if bundled else Returned([future], True, None)
+            returned = Returned(*future.get()) if bundled else Returned([future], True, None, [])
         self._ended[start], count = (future, returned), len(returned.results)
         if returned.failure is not None:
             ahead.stop_at(start + count + 1)
             return
-        ahead.put_back(start + count, bundled[count:])
+        ahead.put_back(start + count, bundled[count:], glossary)
         step, left = result.steps[-1], self._length - ahead.drawn if self._length else None
         self._sizing.note(count, step.ended - step.started, nbytes, left)
 
@@ -189,11 +190,12 @@ class _Bundling:
 
 def _opened(future: CloudburstFuture, returned: Returned) -> Iterator[Any]:
     """The values of a call; of one that is no bundle, the future stands for its only one."""
+    load = reader(returned.glossary)
     for result in returned.results:
         if type(result) is bytes:
-            yield pickle.loads(result)
+            yield future._read(load, result)
         elif type(result) is list:
-            yield future._decoded(value_of(result))
+            yield future._read(decode_own, value_of(result).frozen())
         else:
             yield future.get() if result is future else result
     if returned.failure is not None:
@@ -234,16 +236,17 @@ class _Source:
         self._is_at_hand = self._has_only_numbers = is_at_hand
         self.error: Exception | None = None
 
-    def draw(self, count: int) -> tuple[list[Element], Apart | None]:
+    def draw(self, count: int) -> tuple[list[Element], Glossary, Apart | None]:
         """Up to so many for a bundle; and the one after them, if that was drawn and is not for one."""
         elements: list[Element] = []
+        pickles = ItemPickles(ITEM_BYTES_MAX, is_steady=self._is_at_hand)
         try:
             if self._has_only_numbers and (numbers := self._numbers(count)):
-                return numbers, None
-            return elements, self._fill(elements, count)
+                return numbers, [], None
+            return elements, pickles.glossary, self._fill(elements, pickles, count)
         except Exception as error:
             self.error = error
-            return elements, None
+            return elements, pickles.glossary, None
 
     def _numbers(self, count: int) -> list[Any]:
         """The next ones, if nothing else is in them: they need not be looked at one by one."""
@@ -253,13 +256,13 @@ class _Source:
         self._has_only_numbers, self._rows = False, chain(drawn, self._rows)
         return []
 
-    def _fill(self, elements: list[Element], count: int) -> Apart | None:
+    def _fill(self, elements: list[Element], pickles: ItemPickles, count: int) -> Apart | None:
         room, until = BUNDLE_BYTES, monotonic() + SPAN_MS_MIN / 1000
-        plain, series = PlainPickles(ITEM_BYTES_MAX), Series() if self._is_at_hand else None
+        series = Series() if self._is_at_hand else None
         for row in islice(self._rows, count):
             if (nbytes := _size_if_bare(row)) is not None:
                 elements.append(row)
-            elif (pickled := plain.of((row, {}))) is not None:
+            elif FILLED_IN.isdisjoint(map(type, row)) and (pickled := pickles.of((row, {}))):
                 elements.append(pickled)
                 nbytes = len(pickled)
             else:

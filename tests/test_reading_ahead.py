@@ -24,7 +24,7 @@ NEAR = 4
 
 def send(ahead, count=1, nbytes=0):
     """The next piece, as (start, elements); None if there is no room."""
-    piece = ahead.next_rest(count)
+    piece = (rest := ahead.next_rest(count)) and rest[:2]
     if piece is None and ahead.may_draw():
         piece = ahead.drawn, list(range(ahead.drawn, ahead.drawn + count))
     if piece is not None:
@@ -48,7 +48,7 @@ def test_each_element_runs_once_and_is_taken_in_its_turn(random, total, nbytes):
         rows = running.pop(start)
         ended[start] = done = rows[: random.randint(1, len(rows))]
         ahead.ended(start, nbytes)
-        ahead.put_back(start + len(done), rows[len(done) :])
+        ahead.put_back(start + len(done), rows[len(done) :], [])
         while ahead.position in ended:
             taken += (done := ended.pop(ahead.position))
             ahead.taken(len(done))
@@ -86,7 +86,7 @@ def test_a_rest_is_shared_out_though_later_results_take_all_room():
     (_, rows), *later = fill(ahead, count=10)
     for start, _ in [(0, rows), *later]:
         ahead.ended(start, AHEAD_BYTES_MAX)
-    ahead.put_back(1, rows[1:])
+    ahead.put_back(1, rows[1:], [])
     ahead.taken(1)
     assert fill(ahead) == [(at, [at]) for at in range(1, 1 + NEAR)]
 
@@ -95,7 +95,7 @@ def test_a_rest_goes_in_ever_smaller_shares_however_quick_its_function_seems():
     ahead = ReadAhead(CONFIG)
     _, rows = send(ahead, 21)
     ahead.stop_at(21)
-    ahead.put_back(1, rows[1:])
+    ahead.put_back(1, rows[1:], [])
     assert [len(rows) for _, rows in fill(ahead, count=LENGTH_MAX)] == [5, 3, 3, 2, *[1] * 7]
 
 
@@ -103,8 +103,8 @@ def test_behind_a_failure_nothing_more_is_sent_but_before_it():
     ahead = ReadAhead(CONFIG)
     (_, first), _, (_, third) = (send(ahead, 3) for _ in range(3))
     ahead.stop_at(4)
-    ahead.put_back(7, third[1:])
-    ahead.put_back(1, first[1:])
+    ahead.put_back(7, third[1:], [])
+    ahead.put_back(1, first[1:], [])
     assert fill(ahead) == [(1, [1]), (2, [2])]
 
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 import pickle
 from typing import Any, NamedTuple
 
+from cloudburst_runtime.glossary import Glossary
 from cloudburst_runtime.messages import Args, Failure
 from cloudburst_runtime.values import Value
 
@@ -29,7 +30,7 @@ Encoded = list[Any]
 """The pickle of a `Value`, and its buffers."""
 Element = tuple[Any, ...] | bytes | Encoded
 """The arguments of one call: numbers and texts as they are, else what `Args.value` would be. That is bare
-bytes if it is a pickle that names nothing."""
+bytes if it is a pickle that needs nothing but the bundle's `Glossary`."""
 
 
 class Returned(NamedTuple):
@@ -43,20 +44,23 @@ class Returned(NamedTuple):
         Whether there are others.
     failure
         That of the call after these.
+    glossary
+        That of the results.
     """
 
     results: list[Any]
     has_encoded: bool
     failure: Failure | None
+    glossary: Glossary
 
 
-def bundle_of(elements: list[Element], span_ms: float) -> Args:
+def bundle_of(elements: list[Element], glossary: Glossary, span_ms: float) -> Args:
     """The arguments of the call that makes these, and is meant to take so long."""
-    return Args(Value(pickle.dumps(((), {ELEMENTS: (elements, span_ms)}), 5)))
+    return Args(Value(pickle.dumps(((), {ELEMENTS: (elements, glossary, span_ms)}), 5)))
 
 
 def alone(element: Element) -> Args:
-    """The arguments of one of them, for a call of its own."""
+    """The arguments of one of them that has no glossary, for a call of its own."""
     if isinstance(element, list):
         return Args(value_of(element))
     return Args(Value(element if isinstance(element, bytes) else pickle.dumps((element, {}), 5)))

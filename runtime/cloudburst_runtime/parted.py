@@ -70,7 +70,7 @@ class _PlainPickler(pickle.Pickler):
         raise pickle.PicklingError
 
 
-def _short_file(written: list[bytes], bytes_max: int) -> Any:
+def short_file(written: list[bytes], bytes_max: int) -> Any:
     """What a pickler writes whole pickles to, and which refuses a longer one."""
 
     def write(data: bytes) -> None:
@@ -107,7 +107,7 @@ class PlainPickles:
 
     def __init__(self, bytes_max: int) -> None:
         self._written: list[bytes] = []
-        self._pickler: pickle.Pickler | None = _PlainPickler(_short_file(self._written, bytes_max), 5)
+        self._pickler: pickle.Pickler | None = _PlainPickler(short_file(self._written, bytes_max), 5)
 
     def of(self, item: Any) -> bytes | None:
         """Its pickle, if it is plain."""
@@ -159,7 +159,7 @@ def plain_item(whole: Any, index: Index, bytes_max: int) -> bytes | None:
     """
     written: list[bytes] = []
     with contextlib.suppress(LookupError, TypeError, pickle.PicklingError, RecursionError, MemoryError):
-        _OrderedPickler(_short_file(written, bytes_max), 5).dump(whole[index])
+        _OrderedPickler(short_file(written, bytes_max), 5).dump(whole[index])
         return written[0]
     return None
 

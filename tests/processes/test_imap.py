@@ -79,6 +79,36 @@ class TestValues:
         grown = cb.function(lambda items: items.append(1) or items, name="grown")
         assert list(grown.imap([[]] * MANY)) == [[1]] * MANY
 
+    def test_and_objects_and_their_class_is_as_it_was_when_they_were_drawn(self):
+        class Tally:
+            step = 0
+
+            def __init__(self):
+                self.seen = []
+
+        def tallies(tally):
+            for at in range(MANY):
+                Tally.step = at // 1_000
+                yield tally
+
+        @cb.function
+        def noted(tally, at):
+            tally.seen.append(tally.step)
+            if at % 100 == 50:
+                type(tally).step = -1
+            return tally
+
+        got = list(noted.imap(tallies(Tally()), range(MANY)))
+        assert [(type(tally), tally.seen) for tally in got] == [(Tally, [at // 1_000]) for at in range(MANY)]
+
+    def test_objects_behind_a_slow_call_are_sent_again_with_their_class(self):
+        @dataclasses.dataclass
+        class Nap:
+            seconds: float
+
+        naps = [Nap(TOO_LONG * (at in (MANY, MANY + 1))) for at in range(MANY + 5)]
+        assert list(cb.function(lambda nap: time.sleep(nap.seconds) or nap, name="naps").imap(naps)) == naps
+
     def test_a_time_out_is_that_of_each_element(self):
         timed = cb.function(lambda x: x, name="timed", timeout=60)
         assert (sum(timed.imap(range(MANY))), timed.stats().calls) == (sum(range(MANY)), MANY)
@@ -88,6 +118,7 @@ class TestValues:
         cb.put("five", 5)
         elements = [*range(MANY), cb.ref("five"), 1, same(6), same([7]).part(0), 2]
         assert list(same.imap(elements))[MANY:] == [5, 1, 6, 7, 2]
+        assert list(same.imap([1j] * MANY + elements[MANY:]))[MANY:] == [5, 1, 6, 7, 2]
 
     def test_of_classes_coroutines_batches_and_users_of_the_store(self):
         @cb.function

@@ -6,7 +6,6 @@ early rather than keep its calls from other executors: its client sends the rest
 
 from __future__ import annotations
 
-import pickle
 import sys
 from collections.abc import Callable
 from functools import partial
@@ -23,8 +22,8 @@ from cloudburst_runtime.bundles import (
     value_of,
 )
 from cloudburst_runtime.executor.figures import PYPLOT
+from cloudburst_runtime.glossary import ItemPickles, Load, reader
 from cloudburst_runtime.messages import Failure
-from cloudburst_runtime.parted import PlainPickles
 from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.triage import NUMBERS
 from cloudburst_runtime.values import decode_own, encode
@@ -42,29 +41,29 @@ class Bundle:
         self._results: list[Any] = []
         self._has_encoded = False
         self._failure: Failure | None = None
-        self._plain = PlainPickles(ITEM_BYTES_MAX)
+        self._pickles = ItemPickles(ITEM_BYTES_MAX)
         self._room_bytes = OVERRUN * BUNDLE_BYTES
 
     def run(self, call: Callable[..., Any], leading: list[Any], argument: Any) -> tuple[Any, ...]:
         """The fields of what is `Returned`; ``leading``: the user library, if each call gets that."""
         if self._task.batching:
             raise TypeError("the function was replaced by one that takes batches: begin its imap() again")
-        elements, span_ms = argument
+        elements, glossary, span_ms = argument
         until = (self._started + OVERRUN * span_ms) / 1000
         try:
-            self._call_each(partial(call, *leading) if leading else call, elements, until)
+            self._call_each(partial(call, *leading) if leading else call, elements, reader(glossary), until)
         except BaseException as error:
             self._sandbox.in_user_code = False
             if self._task.cancelled:
                 raise
             self._failure = self._sandbox.failure_of(error, self._task, self._started)
-        return self._results, self._has_encoded, self._failure
+        return self._results, self._has_encoded, self._failure, self._pickles.glossary
 
-    def _call_each(self, call: Callable[..., Any], elements: list[Element], until: float) -> None:
+    def _call_each(self, call: Callable[..., Any], elements: list[Element], load: Load, until: float) -> None:
         sandbox, keep, modules = self._sandbox, self._results.append, sys.modules
         where, out, err = sandbox.whereabouts, sandbox.streams.stdout, sandbox.streams.stderr
         for element in elements:
-            result = call(*(element if type(element) is tuple else self._decoded(element)))
+            result = call(*(element if type(element) is tuple else self._arguments(element, load)))
             if type(result) is CoroutineType:
                 result = sandbox.complete(result)
             if type(result) in NUMBERS:
@@ -76,17 +75,17 @@ class Bundle:
             if where.strayed or monotonic() > until or out.size + err.size > BUNDLE_BYTES:
                 return
 
-    def _decoded(self, element: Any) -> Any:
-        return (
-            pickle.loads(element) if type(element) is bytes else self._outside(decode_own, value_of(element))
-        )[0]
+    def _arguments(self, element: Any, load: Load) -> Any:
+        if type(element) is bytes:
+            return self._outside(load, element)[0]
+        return self._outside(decode_own, value_of(element))[0]
 
     def _keep(self, result: Any) -> bool:
         """Returns whether there is room for more."""
         if type(result) is not str:
-            if (plain := self._plain.of(result)) is None:
+            if (pickled := self._outside(self._pickles.of, result)) is None:
                 return bool(self._outside(self._keep_encoded, result))
-            result, self._has_encoded = plain, True
+            result, self._has_encoded = pickled, True
         self._results.append(result)
         self._room_bytes -= len(result)
         return self._room_bytes > 0
