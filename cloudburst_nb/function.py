@@ -29,9 +29,11 @@ from cloudburst_runtime.errors import check_name
 from cloudburst_runtime.imported import variables_of
 
 if TYPE_CHECKING:
+    from cloudburst_nb.calling import Callee
     from cloudburst_nb.client import Client
     from cloudburst_nb.future import CloudburstFuture
     from cloudburst_nb.journal import Calls
+    from cloudburst_runtime.messages import FunctionSpec
 
 
 _inline = Inline()
@@ -216,8 +218,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
         if not iterables:
             raise TypeError(f"{self.name}.map() needs at least one iterable")
         client = runtimes.ensure()
-        self._settle(client)
-        return client._map_function(self.name, iterables)
+        return client._map_function(self._followed(client), iterables)
 
     @refusing
     def imap(self, *iterables: Iterable[Any]) -> Generator[T_co, None, None]:
@@ -229,7 +230,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
 
         Each element has a call of its own if it is large, a reference or a future, and if the function takes
         batches or has a ``timeout``. So it has in a session, and in a run that is seeded or recorded; there
-        64 elements or more are always drawn before a value is given.
+        64 elements or more are always drawn before a value is given. For such calls `map` is faster.
 
         Parameters
         ----------
@@ -263,8 +264,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
         if not iterables:
             raise TypeError(f"{self.name}.imap() needs at least one iterable")
         client = runtimes.ensure()
-        self._settle(client)
-        return values_of(client, runtimes.state.known.get(self.name, self)._packed.spec, iterables)
+        return values_of(client, self._followed(client), iterables)
 
     @overload
     def local(self, /, *args: P.args, **kwargs: P.kwargs) -> T_co: ...
@@ -357,6 +357,20 @@ class CloudFunction(Composable, Generic[P, T_co]):
         client._adopt(newest)
         if self._home is not client:
             self._home, self._version = client, newest._version
+
+    def _followed(self, client: Client) -> Callee:
+        """`_settle` for calls that are made bit by bit: meanwhile it may step aside (`runtimes.make_way`)."""
+        self._settle(client)
+        settled = self.name
+
+        def callee() -> FunctionSpec:
+            nonlocal settled
+            if (name := self.name) != settled:
+                self._settle(client)
+                settled = name
+            return runtimes.state.known.get(name, self)._packed.spec
+
+        return callee
 
     @property
     def version(self) -> int:

@@ -60,8 +60,7 @@ class Sizing:
     (40, 10.0)
     """
 
-    def __init__(self, length_max: int = LENGTH_MAX) -> None:
-        self._length_max = length_max
+    def __init__(self) -> None:
         self.length, self.span_ms = 1, SPAN_MS_MIN
         self._known = 0
         self._count = self._took_ms = self._nbytes = 0.0
@@ -84,7 +83,7 @@ class Sizing:
             each_ms, each_bytes = self._took_ms / self._count, self._nbytes / self._count
             left_ms = each_ms * (self._known if left is None else left)
             self.span_ms = min(max(SPAN_MS_MIN, left_ms / SHARES), SPAN_MS_MAX)
-            share = max(each_ms / self.span_ms, each_bytes / BUNDLE_BYTES, 1 / self._length_max)
+            share = max(each_ms / self.span_ms, each_bytes / BUNDLE_BYTES, 1 / LENGTH_MAX)
             self.length = max(1, int(1 / share))
 
 

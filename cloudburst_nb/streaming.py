@@ -15,13 +15,13 @@ from itertools import chain, islice
 from typing import Any, NamedTuple, NoReturn
 
 from cloudburst_nb.arguments import FILLED_IN, plain_arguments
-from cloudburst_nb.calling import Caller, is_at_hand, rows_in
+from cloudburst_nb.calling import Callee, Caller, is_at_hand, rows_in
 from cloudburst_nb.cancelling import cancel_all
 from cloudburst_nb.failures import exception_of
 from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.interrupting import shorten
 from cloudburst_nb.picture import Picture
-from cloudburst_nb.reading_ahead import LENGTH_MAX, SPAN_MS_MIN, ReadAhead, Sizing, calls_max
+from cloudburst_nb.reading_ahead import SPAN_MS_MIN, ReadAhead, Sizing, calls_max
 from cloudburst_nb.sessions import current, resume
 from cloudburst_runtime.bundles import (
     BUNDLE_BYTES,
@@ -34,7 +34,7 @@ from cloudburst_runtime.bundles import (
     value_of,
 )
 from cloudburst_runtime.glossary import Glossary, ItemPickles, reader
-from cloudburst_runtime.messages import Args, FunctionSpec
+from cloudburst_runtime.messages import Args
 from cloudburst_runtime.series import Series
 from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.triage import NUMBERS
@@ -46,7 +46,7 @@ Apart = Args | Arguments
 Values = Generator[Any, None, None]
 
 
-def values_of(client: Caller, spec: FunctionSpec, iterables: Sequence[Iterable[Any]]) -> Values:
+def values_of(client: Caller, callee: Callee, iterables: Sequence[Iterable[Any]]) -> Values:
     """Of a function for each element, in the session that is in force now.
 
     Where calls are to come out alike each time, how they are made must not depend on how long they take.
@@ -54,16 +54,17 @@ def values_of(client: Caller, spec: FunctionSpec, iterables: Sequence[Iterable[A
     shell = client._shell
     rows = chain(zip(*iterables, strict=False))  # a `zip` that has ended would draw from its first again
     if shell.is_recorded or shell.core.config.seed is not None or current(client):
-        values = _one_by_one(client, spec.name, rows, contextvars.copy_context())
+        values = _one_by_one(client, callee, rows, contextvars.copy_context())
     else:
-        source = _Source(client, spec.name, rows, all(map(is_at_hand, iterables)))
-        sizing = Sizing(1 if spec.batching or spec.timeout is not None else LENGTH_MAX)
-        values = _Bundling(client, spec.name, source, sizing, rows_in(iterables)).values()
-    values.__qualname__ = f"{spec.name}.imap"  # type: ignore[attr-defined]
+        source = _Source(client, callee().name, rows, all(map(is_at_hand, iterables)))
+        values = _Bundling(client, callee, source, rows_in(iterables)).values()
+    values.__qualname__ = f"{callee().name}.imap"  # type: ignore[attr-defined]
     return values
 
 
-def _one_by_one(client: Caller, name: str, rows: Iterator[Arguments], context: contextvars.Context) -> Values:
+def _one_by_one(
+    client: Caller, callee: Callee, rows: Iterator[Arguments], context: contextvars.Context
+) -> Values:
     """A call for each, and always as many ahead."""
     ahead: deque[CloudburstFuture] = deque()
     count, error = calls_max(client._shell.core.config), None
@@ -72,7 +73,7 @@ def _one_by_one(client: Caller, name: str, rows: Iterator[Arguments], context: c
         while True:
             try:
                 for row in () if error else islice(rows, count - len(ahead)):
-                    ahead.append(context.run(client._call_plain, "function", name, row, {}, []))
+                    ahead.append(context.run(client._call_plain, "function", callee().name, row, {}, []))
             except Exception as raised:
                 error = raised
             if not ahead:
@@ -97,9 +98,9 @@ class _Piece(NamedTuple):
 class _Bundling:
     """Short calls go in bundles. ``length``: how many elements there are at most; 0 if that is not known."""
 
-    def __init__(self, client: Caller, name: str, source: _Source, sizing: Sizing, length: int) -> None:
-        self._client, self._name, self._source = client, name, source
-        self._sizing, self._length = sizing, length
+    def __init__(self, client: Caller, callee: Callee, source: _Source, length: int) -> None:
+        self._client, self._callee, self._source = client, callee, source
+        self._sizing, self._length = Sizing(), length
         self._ahead = ReadAhead(client._shell.core.config)
         self._running: dict[CloudburstFuture, _Piece] = {}
         self._arrived: deque[CloudburstFuture] = deque()
@@ -112,7 +113,7 @@ class _Bundling:
             while ahead.position < ahead.end:
                 while self._arrived:
                     self._take(self._arrived.popleft())
-                while (rest := ahead.next_rest(self._sizing.length)) is not None:
+                while (rest := ahead.next_rest(self._count())) is not None:
                     self._send(*rest)
                 if draws := ahead.may_draw():
                     self._draw()
@@ -134,10 +135,15 @@ class _Bundling:
 
     # ------------------------------------------------------------ sending
 
+    def _count(self) -> int:
+        """How many elements the next call may be for."""
+        spec = self._callee()
+        return 1 if spec.batching or spec.timeout is not None else self._sizing.length
+
     def _draw(self) -> None:
         """Send the next elements: as many as make a bundle, or as are at hand."""
         ahead, source = self._ahead, self._source
-        elements, glossary, apart = source.draw(self._sizing.length)
+        elements, glossary, apart = source.draw(self._count())
         self._send(ahead.drawn, elements, glossary)
         if apart is not None:
             try:
@@ -154,7 +160,7 @@ class _Bundling:
             self._call(_Piece(start, [], []), alone(elements[0]))
 
     def _call(self, piece: _Piece, args: Apart) -> None:
-        future = self._client._call_sessionless(self._name, args)
+        future = self._client._call_sessionless(self._callee().name, args)
         self._running[future] = piece
         nbytes = args.value.nbytes if isinstance(args, Args) else 0
         self._ahead.sent(piece.start, len(piece.bundled) or 1, nbytes)

@@ -15,6 +15,7 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.errors import ExecutorLost, RuntimeUnavailable, SerializationError
+from cloudburst_nb.packaging import pack
 from cloudburst_nb.reading_ahead import CALLS_MIN, LENGTH_MAX, SPAN_MS_MAX
 from cloudburst_runtime.bundles import OVERRUN
 from cloudburst_runtime.executor import figures
@@ -199,11 +200,18 @@ class TestValues:
             assert set(outside) == {"lww"}
         assert set(inside) == {"dsc"}
 
-    def test_a_function_that_is_replaced_by_one_for_batches_is_not_given_a_bundle(self):
+    def test_a_function_that_another_replaces_by_one_for_batches_is_not_given_a_bundle(self, client):
         values = cb.function(lambda x: x, name="changes").imap(itertools.count())
         assert list(itertools.islice(values, MANY)) == list(range(MANY))
-        cb.function(lambda xs=(), **others: [*xs], name="changes", batching=True)
+        client.register(pack(lambda xs=(), **others: [*xs], name="changes", batching=True))
         assert "begin its imap() again" in str(until_it_raises(values)[1])
+
+    def test_one_that_is_given_a_time_out_here_has_no_more_bundles(self):
+        values = cb.function(lambda x: None, name="changes").imap(itertools.count())
+        list(itertools.islice(values, MANY))
+        cb.function(lambda cloudburst, x: cloudburst.getid(), name="changes", timeout=60)
+        later = itertools.islice(filter(None, values), 100)
+        assert len(set(later)) == 100
 
     def test_an_iterable_is_not_drawn_from_once_another_has_ended(self):
         numbers = itertools.count()
@@ -216,6 +224,39 @@ def timeout(request, client):
     """That of a function, for each way in which its calls are made."""
     with cb.session("dsc") if request.param == "in a session" else contextlib.nullcontext():
         yield 60 if request.param == "with a time-out" else None
+
+
+class TestNamesakes:
+    """Functions that one ``def`` has made: the newest has the name."""
+
+    @pytest.fixture
+    def times(self, timeout):
+        def times(factor):
+            @cb.function(timeout=timeout)
+            def scaled(x):
+                return factor * x
+
+            return scaled
+
+        return times
+
+    def test_each_gives_its_own_values(self, times):
+        values = [1, 2]
+        for factor in (2, 3, 5):
+            values = times(factor).imap(values)
+        assert list(values) == [30, 60]
+
+    def test_also_if_another_is_made_meanwhile(self, times):
+        def ones():
+            for at in range(2 * MANY):
+                if at == MANY:
+                    times(7)
+                yield 1
+
+        assert set(times(2).imap(ones())) == {2}
+
+    def test_and_so_of_a_map(self, times):
+        assert cb.gather(times(2).map(times(factor)(1) for factor in (3, 5))) == [6, 10]
 
 
 class TestEnds:
