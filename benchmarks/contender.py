@@ -193,6 +193,10 @@ class Contender:
         """The length of each of so many bytes objects of this size, likewise; the time of one."""
         return None
 
+    def mapped_items(self, count: int) -> Probe | None:
+        """So many `work.items` there and back, likewise."""
+        return None
+
     def arrays(self, size: int, state: str) -> Probe | None:
         """The sum of ten arrays of so many bytes by a function; ``"cold"``: new ones each time."""
         return None

@@ -338,6 +338,14 @@ class Cloudburst(Programs, State, Data, Deaths, Notebook):
         length, files = self._function("len", len), work.files(count, size)
         return timed(lambda: self.cb.gather(length.map(files)), expect=[size] * count, each=count)
 
+    def mapped_items(self, count: int) -> Probe:
+        items = work.items(count)
+        return timed(lambda: self.cb.gather(self.same.map(items)), expect=items, each=count)
+
+    def streamed_items(self, count: int) -> Probe:
+        items = work.items(count)
+        return timed(lambda: list(self.same.imap(items)), expect=items, each=count)
+
     def streamed(self, count: int) -> Probe:
         return timed(lambda: list(self.same.imap(range(count))), expect=list(range(count)), each=count)
 

@@ -99,6 +99,12 @@ def item() -> Any:
     return Item(1, "one")
 
 
+def items(count: int) -> list[Any]:
+    """So many different ones of one such class."""
+    first = item()
+    return [dataclasses.replace(first, number=number) for number in range(count)]
+
+
 def model() -> Any:
     """Such an object with a function in it that uses a package: that is pickled anew each time."""
 

@@ -98,6 +98,16 @@ def files(effort: Effort) -> list[Case]:
 
 
 @cases_of
+def objects(effort: Effort) -> list[Case]:
+    """Their class has to travel, too: a pool's chunk has it once."""
+    name, rows = f"map over {COUNT:,} objects of a notebook's dataclass", by_imap("streamed_items", COUNT)
+    case = Case(
+        GROUP, name, "mapped_items", (COUNT,), rows=rows, each="element", **messages_limit("flood", COUNT)
+    )
+    return [] if effort.quick else [case]
+
+
+@cases_of
 def uneven(effort: Effort) -> list[Case]:
     """The same amount of computing, in calls of which nobody knows beforehand how long each takes."""
     return [

@@ -43,6 +43,10 @@ pool.shutdown()
             lambda items: list(self.pool.map(function, items, chunksize=-(-len(items) // self.workers)))
         )
 
+    def mapped_items(self, count: int) -> Probe:
+        items = work.items(count)
+        return timed(self._in_chunks(work.same, items), expect=items, each=count)
+
     def noop_with_own(self, kind: str) -> Probe:
         submit, item = self.pool.submit, work.OWN[kind]()
         return timed(lambda: submit(work.same, item).result().name, expect=item.name)
