@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.by_value import BY_VALUE
-from cloudburst_runtime.glossary import ENTRIES_MAX, ItemPickles, reader
+from cloudburst_runtime.glossary import ItemPickles, reader
 from cloudburst_runtime.values import decode_own, encode
 from tests.packing import cell, elsewhere, forget_modules, usual
 from tests.test_definitions import CLASSES, VALUES
@@ -23,10 +23,10 @@ ROOM = 60_000
 NOTEBOOK = cell(CLASSES + "\n    import decimal, uuid, numpy as np")
 TEXTS = [
     *VALUES,
-    *("Item", "math.floor", "type(None)", "1j", "bytearray(b'a')", "KeyError(1)", "uuid.UUID(int=1)"),
+    *("Item", "math.floor", "type(None)", "1j", "bytearray(b'a')", "uuid.UUID(int=1)"),
     *("datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)", "pathlib.Path('a')", "decimal.Decimal('1.10')"),
     *("collections.defaultdict(list, a=[1])", "collections.deque([1], 3)", "np.float32(1)", "np.str_('a')"),
-    *("np.arange(3)", "np.ones((2, 400)).T", "np.frombuffer(b'12345678')", "np.array(['a', None])"),
+    *("np.arange(3)", "np.ones((2, 40)).T", "np.frombuffer(b'12345678')", "np.array(['a', None])"),
 ]
 items = st.recursive(
     st.sampled_from(TEXTS).map(lambda text: eval(text, NOTEBOOK)) | st.integers() | st.text(max_size=2),
@@ -87,6 +87,25 @@ def test_each_finds_its_class_as_it_was_sent(tmp_path: Path):
     assert elsewhere(pickle.dumps((pickles.glossary, sent)), counts, tmp_path) == [1, 1, 1]
 
 
+def test_other_classes_cost_an_item_nothing():
+    first, *others = (cell(f"class Kind{at}: pass")[f"Kind{at}"]() for at in range(10))
+    work = []
+    for items in ([first], [first, *others]):
+        pickles = begun(*items)
+        assert all(map(pickles.of, items))
+        load = reader(pickles.glossary)
+        work.append(bytecodes(lambda pickles=pickles, load=load: load(pickles.of(first))))
+    assert work[0] == work[1]
+
+
+def test_nor_does_it_undo_what_was_done_to_them(tmp_path: Path):
+    pickles = begun(item := cell("class Unit: name = 'm'")["Unit"]())
+    sent = pickles.of(item), pickles.of(range(2))
+    load = "(load := __import__('cloudburst_runtime.glossary').glossary.reader(f[0]))"
+    steps = f"(unit := {load}(f[1]), setattr(type(unit), 'name', 'km'), load(f[2]), unit.name)[-1]"
+    assert elsewhere(pickle.dumps((pickles.glossary, *sent)), steps, tmp_path) == "km"
+
+
 def test_none_is_given_a_class_that_has_changed_since():
     cls = cell("class Unit: name = 'm'")["Unit"]
     pickles = begun(cls())
@@ -104,7 +123,9 @@ def test_none_is_given_a_class_that_has_changed_since():
         "import math as item",
         "class Shares:\n table = []\nitem = Shares(); item.own = Shares.table",
         f"item = [range(1), bytes({ROOM})]",
-        f"import builtins as b\nitem = [c for c in vars(b).values() if type(c) is type][:{ENTRIES_MAX + 1}]",
+        f"class Long: text = '.' * {ROOM}\nitem = Long()",
+        "import smtplib\nitem = smtplib.SMTPSenderRefused(1, 'a', 'b')",
+        "import numpy\nitem = numpy.frombuffer(bytes(8_000))",
     ],
 )
 def test_others_get_none_and_end_it(text):

@@ -1,11 +1,11 @@
 """Short pickles of many items, which leave their classes and functions to one *glossary*.
 
 Law: each item arrives as from `values.encode`: with objects of its own, and with its classes as they were
-when it was pickled. What is to be read later says nothing of those before it.
+when it was pickled. It reads no entry but those that it names.
 
 To name a class takes longer than to pickle an object of it, and to send one of the notebook's takes twenty
-times as long. So a pickle is handed the entries as if they were its buffers. It begins by noting those that
-were there before it, as its pickler had them noted; and takes new ones where they first occur.
+times as long. So a pickle has the number of its entry instead, and is handed what looks these up as if that
+were a buffer. It begins by noting that, as its pickler has noted `_entry`.
 """
 
 from __future__ import annotations
@@ -14,27 +14,21 @@ import copyreg
 import pickle
 from collections.abc import Callable
 from functools import cache, partial
-from operator import call
 from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Any
 
-from . import definitions, inplace
+from . import definitions
 from .by_value import BY_VALUE, ValuePickler, dumps_by_value
 from .errors import fails
 from .makeup import Makeup, travels_by_name
 from .parted import PlainPickles, short_file
-from .spelling import REDUCERS
-
-ENTRIES_MAX = 32
-"""Each item takes all that there are so far."""
+from .spelling import REDUCERS, collector
 
 Glossary = list[tuple[bytes, bool]]
 """Pickles, and whether they are `definitions`."""
 Load = Callable[[bytes], Any]
 
-_ENTRY = pickle.PickleBuffer(bytearray())
-"""What stands for the next one."""
-_NOTE = pickle.NEXT_BUFFER + pickle.MEMOIZE + pickle.POP
+_BEGIN = pickle.NEXT_BUFFER + pickle.MEMOIZE + pickle.POP
 
 
 class ItemPickles:
@@ -59,7 +53,7 @@ class ItemPickles:
 
     def __init__(self, bytes_max: int, is_steady: bool = False) -> None:
         self.glossary: Glossary = []
-        self._bytes_max, self._is_steady = bytes_max, is_steady
+        self._new_pickler = partial(_ItemPickler, bytes_max, is_steady)
         self._plain: PlainPickles | None = PlainPickles(bytes_max)
         self._pickler: _ItemPickler | None = None
         self._has_ended = False
@@ -73,15 +67,13 @@ class ItemPickles:
         if self._has_ended:
             return None
         self._has_ended = True  # unless this one goes well
-        pickler = self._pickler = self._pickler or _ItemPickler(self._bytes_max, self.glossary)
-        if not (self._is_steady or all(map(Makeup.holds, pickler.makeups))):
-            return None
+        self._pickler = self._pickler or self._new_pickler(self.glossary)
         try:
-            data = pickler.dumps_item(item)
+            data = self._pickler.dumps_item(item)
         except pickle.PicklingError:
             return None
         except Exception:
-            if not fails(_ItemPickler(self._bytes_max, []).dumps_item, item):
+            if not fails(self._new_pickler([]).dumps_item, item):
                 raise  # a signal handler's
             return None
         self._has_ended = False
@@ -89,68 +81,76 @@ class ItemPickles:
 
 
 def reader(glossary: Glossary) -> Load:
-    """What loads the items that have this one. An entry is read when the first of them needs it."""
-    if not glossary:
-        return pickle.loads
+    """What loads the items that have this one."""
     entries = [
         partial(definitions.defined, data) if is_defined else cache(partial(pickle.loads, data))
         for data, is_defined in glossary
     ]
-    return lambda data: pickle.loads(data, buffers=map(call, entries))
+    return partial(pickle.loads, buffers=[lambda number: entries[number]()])
 
 
-def _is_in_band(buffer: pickle.PickleBuffer) -> bool:
-    return buffer is not _ENTRY
+def _entry(number: int) -> Any:
+    """Stands for what the `reader` has."""
+
+
+_MEMO = {id(_entry): (0, _entry)}
 
 
 class _ItemPickler(ValuePickler):
-    """Refuses code by value, but for classes that share nothing with their objects."""
+    """Refuses code by value, but for classes that share nothing with their objects; and what would come out
+    otherwise than where `values.encode` finds no such code: errors, and buffers beside the pickle."""
 
-    def __init__(self, bytes_max: int, glossary: Glossary) -> None:
+    def __init__(self, bytes_max: int, is_steady: bool, glossary: Glossary) -> None:
         self._written: list[bytes] = []
-        super().__init__(short_file(self._written, bytes_max), _is_in_band)
-        self._glossary, self._room_bytes = glossary, bytes_max
-        self._noted: dict[int, tuple[int, Any]] = {}
-        """The memo with which an item begins."""
-        self._of_code = self.dispatch_table.keys() - copyreg.dispatch_table.keys()
+        self._buffers: list[memoryview] = []
+        super().__init__(short_file(self._written, bytes_max), collector(self._buffers))
+        self._glossary, self._room_bytes, self._is_steady = glossary, bytes_max, is_steady
+        self._entered: dict[int, tuple[Any, Makeup | None, Any]] = {}
+        """By the identity of a class or function: what stands for it, what has to hold, and itself."""
+        self._refused = self.dispatch_table.keys() - copyreg.dispatch_table.keys()
+        """Types that only a pickler by value knows: many of them are code."""
         for kind in REDUCERS.keys() - self.dispatch_table.keys():
             self.dispatch_table[kind] = REDUCERS[kind]
             self._ordinary.add(kind)
-        self.makeups: list[Makeup] = []
+        self.memo = _MEMO
 
     def dumps_item(self, item: Any) -> bytes:
         """Nothing can be dumped after an error."""
-        notes = _NOTE * len(self._noted)
         pickle.Pickler.dump(self, item)
-        self.memo = self._noted
-        return notes + self._written.pop()
+        if self._buffers:
+            raise pickle.PicklingError
+        self.memo = _MEMO
+        return _BEGIN + self._written.pop()
 
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
-        if kind in self._ordinary or obj is inplace.identity:
+        if kind in self._ordinary:
             return NotImplemented
+        if (entered := self._entered.get(id(obj))) is not None:
+            reduced, makeup, _ = entered
+            if makeup is not None and not makeup.holds():
+                raise pickle.PicklingError
+            return reduced
         if kind is BuiltinFunctionType and type(obj.__self__) is not ModuleType:
             return NotImplemented
-        if kind in self._of_code or issubclass(kind, ModuleType):
+        if kind in self._refused or issubclass(kind, (ModuleType, BaseException)):
             raise pickle.PicklingError
         with BY_VALUE.registered():
-            if not issubclass(kind, (type, FunctionType, BuiltinFunctionType)):
-                return super().reducer_override(obj)
-            self._enter(obj)
-        return inplace.identity, (_ENTRY,)
+            is_code = issubclass(kind, (type, FunctionType, BuiltinFunctionType))
+            return self._enter(obj) if is_code else super().reducer_override(obj)
 
-    def _enter(self, code: Any) -> None:
-        is_defined = type(code) is not BuiltinFunctionType and not travels_by_name(code)
-        data = self._definition(code) if is_defined else dumps_by_value(code)
+    def _enter(self, code: Any) -> Any:
+        if type(code) is BuiltinFunctionType or travels_by_name(code):
+            data, makeup = dumps_by_value(code), None
+        else:
+            known = definitions.definition(code, ValuePickler.dumps) if isinstance(code, type) else None
+            if known is None or not known.is_sure or known.makeup.is_family:
+                raise pickle.PicklingError
+            data, makeup = known.data, known.makeup
         self._room_bytes -= len(data)
-        if self._room_bytes < 0 or len(self._noted) == ENTRIES_MAX:
+        if self._room_bytes < 0:
             raise pickle.PicklingError
-        self._noted[id(code)] = len(self._noted), code
-        self._glossary.append((data, is_defined))
-
-    def _definition(self, code: Any) -> bytes:
-        known = definitions.definition(code, ValuePickler.dumps) if isinstance(code, type) else None
-        if known is None or not known.is_sure or known.makeup.is_family:
-            raise pickle.PicklingError
-        self.makeups.append(known.makeup)
-        return known.data
+        reduced = _entry, (len(self._glossary),)
+        self._glossary.append((data, makeup is not None))
+        self._entered[id(code)] = reduced, None if self._is_steady else makeup, code
+        return reduced
