@@ -7,7 +7,7 @@ time-out takes the shortest way.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from itertools import chain, islice, repeat
 from typing import TYPE_CHECKING, Any
@@ -35,7 +35,7 @@ from cloudburst_runtime.anna.results import result_key
 from cloudburst_runtime.client.calls import OwnedCall, is_common, is_plain
 from cloudburst_runtime.errors import check_name
 from cloudburst_runtime.lattices import LWW
-from cloudburst_runtime.messages import Args, FunctionSpec, Ref
+from cloudburst_runtime.messages import Args, Ref
 from cloudburst_runtime.seconds import limit
 from cloudburst_runtime.series import Series
 from cloudburst_runtime.shell.clock import now_ms
@@ -49,8 +49,6 @@ if TYPE_CHECKING:
 
 ByNode = dict[str | None, tuple[tuple[Any, ...], dict[str, Any]]]
 """Arguments by position and by keyword, by the name of the function; None stands for the only source."""
-Callee = Callable[[], FunctionSpec]
-"""Tells what a function is registered as by now."""
 
 KINDS = ("function", "dag")
 TOGETHER_MIN = 32
@@ -216,14 +214,14 @@ class Caller(Connection):
         shell.submit(call, future)
         return future
 
-    def _map_function(self, callee: Callee, iterables: Sequence[Iterable[Any]]) -> list[CloudburstFuture]:
+    def _map_function(self, name: str, iterables: Sequence[Iterable[Any]]) -> list[CloudburstFuture]:
         """Each row is encoded before the next is drawn: it may be the same array with other numbers in it."""
         rows: Iterable[tuple[Any, ...]] = zip(*iterables, strict=False)
         session = ENTERED.get() and current(self)
         if (session and session.level == "atomic") or not all(map(is_at_hand, iterables)):
-            return [self._call_plain("function", callee().name, row, {}, _NO_NODES) for row in rows]
+            return [self._call_plain("function", name, row, {}, _NO_NODES) for row in rows]
         futures: list[CloudburstFuture] = []
-        name, series = callee().name, Series()
+        series = Series()
         count, total = TOGETHER_MIN, rows_in(iterables)
         first = list(islice(rows, 1))
         rows = chain(first, rows)

@@ -7,10 +7,11 @@ function that refers to names which do not exist yet is packed at its first use 
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import sys
 import types
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Callable, Generator, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self, overload
 
 import msgspec
@@ -29,11 +30,9 @@ from cloudburst_runtime.errors import check_name
 from cloudburst_runtime.imported import variables_of
 
 if TYPE_CHECKING:
-    from cloudburst_nb.calling import Callee
     from cloudburst_nb.client import Client
     from cloudburst_nb.future import CloudburstFuture
     from cloudburst_nb.journal import Calls
-    from cloudburst_runtime.messages import FunctionSpec
 
 
 _inline = Inline()
@@ -86,10 +85,12 @@ class CloudFunction(Composable, Generic[P, T_co]):
     """
 
     # Not in its ``__dict__``, which `functools.wraps` copies: a client cannot travel.
-    __slots__ = ("_home", "_in_place", "_pack_again", "_packed")
+    __slots__ = ("_home", "_in_place", "_pack_again", "_packed", "_uses")
 
     def __init__(self, packed: Packed, pack_again: Callable[[], Packed] | None = None) -> None:
         self._home: Client | None = None
+        self._uses: list[None] = []
+        """One for each call that has taken its name and is not submitted yet: see `runtimes.introduce`."""
         self._version = 0
         self._copy_of = ""
         self._given_to: tuple[str, object] | None = None
@@ -182,17 +183,20 @@ class CloudFunction(Composable, Generic[P, T_co]):
         """
         if _inline.threads and _inline.here():
             return self._run_here(args, kwargs)
-        name, client = self.name, self._home  # in this order: another thread may rename it
-        state = runtimes.state
-        if client is None or client is not state.current or state.pending or self._packed.missing:
-            if self._imported:
-                return self._run_here(args, kwargs)
-            client = runtimes.ensure()
-            self._settle(client)
-            name = self.name
-        if kwargs and not _OPTIONS.isdisjoint(kwargs) and (options := self._take_options(kwargs)):
-            return client.call(name, args, kwargs, **options)
-        return client._call_plain("function", name, args, kwargs, _NO_NODES)
+        self._uses.append(None)  # as `_in_use`, in a tenth of the time
+        try:
+            name, client, state = self.name, self._home, runtimes.state
+            is_due = name is not self.name or state.pending or self._packed.missing  # a thread may rename it
+            if is_due or client is None or client is not state.current:
+                if self._imported:
+                    return self._run_here(args, kwargs)
+                client = runtimes.ensure()
+                name = self._settle(client)
+            if kwargs and not _OPTIONS.isdisjoint(kwargs) and (options := self._take_options(kwargs)):
+                return client.call(name, args, kwargs, **options)
+            return client._call_plain("function", name, args, kwargs, _NO_NODES)
+        finally:
+            self._uses.pop()
 
     def _take_options(self, kwargs: dict[str, Any]) -> dict[str, Any]:
         """Take out of arguments those that are not the function's own."""
@@ -218,7 +222,9 @@ class CloudFunction(Composable, Generic[P, T_co]):
         if not iterables:
             raise TypeError(f"{self.name}.map() needs at least one iterable")
         client = runtimes.ensure()
-        return client._map_function(self._followed(client), iterables)
+        self._settle(client)
+        with self._in_use(client) as name:
+            return client._map_function(name, iterables)
 
     @refusing
     def imap(self, *iterables: Iterable[Any]) -> Generator[T_co, None, None]:
@@ -264,7 +270,8 @@ class CloudFunction(Composable, Generic[P, T_co]):
         if not iterables:
             raise TypeError(f"{self.name}.imap() needs at least one iterable")
         client = runtimes.ensure()
-        return values_of(client, self._followed(client), iterables)
+        self._settle(client)
+        return values_of(client, self, iterables)
 
     @overload
     def local(self, /, *args: P.args, **kwargs: P.kwargs) -> T_co: ...
@@ -347,30 +354,32 @@ class CloudFunction(Composable, Generic[P, T_co]):
 
     # ------------------------------------------------------------ registration
 
-    def _settle(self, client: Client) -> None:
-        """See that its name is registered there.
+    def _settle(self, client: Client) -> str:
+        """See that its name is registered there, and return that.
 
         Calls go by name, and mean the newest definition. So if another one has the name since, that is
         registered: this one would be a later version than its successor, and take its place for all.
         """
-        newest = runtimes.state.known.get(self.name, self)
-        client._adopt(newest)
-        if self._home is not client:
-            self._home, self._version = client, newest._version
+        with runtimes.state.lock:
+            newest = self._newest()
+            client._adopt(newest)
+            if self._home is not client:
+                self._home, self._version = client, newest._version
+            return self.name
 
-    def _followed(self, client: Client) -> Callee:
-        """`_settle` for calls that are made bit by bit: meanwhile it may step aside (`runtimes.make_way`)."""
-        self._settle(client)
-        settled = self.name
+    def _newest(self) -> CloudFunction:
+        """The one that its calls mean."""
+        return runtimes.state.known.get(self.name, self)
 
-        def callee() -> FunctionSpec:
-            nonlocal settled
-            if (name := self.name) != settled:
-                self._settle(client)
-                settled = name
-            return runtimes.state.known.get(name, self)._packed.spec
-
-        return callee
+    @contextlib.contextmanager
+    def _in_use(self, client: Client) -> Iterator[str]:
+        """The name to call it by, which no namesake takes within this block."""
+        self._uses.append(None)
+        try:
+            name = self.name
+            yield name if self._home is client and name is self.name else self._settle(client)
+        finally:
+            self._uses.pop()
 
     @property
     def version(self) -> int:

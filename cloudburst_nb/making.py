@@ -113,7 +113,7 @@ def function(
         version, which is used from the next call on; calls in flight finish on the old one. But functions
         that one ``def`` makes, in a loop or in another function, exist side by side, each with what it has
         captured: the last one has the name, and an earlier one gets its own, such as ``"scale_1"``, when it
-        is used again.
+        is used again. One that is made while a call or a `map` of that is being sent gets its own at once.
     retries
         How often a call is run again when its executor was lost: it runs at least once, and may run twice.
         Exceptions of user code are not retried.
@@ -163,9 +163,10 @@ def _make(obj: Any, options: dict[str, Any]) -> CloudFunction:
     if packed.spec.kind == "class":
         return _make_class(packed, options)
     made = CloudFunction(packed, lambda: pack(packed.raw, **{**options, "name": packed.spec.name}))
-    if options["name"] is None:  # whoever says a name means what has it now
-        runtimes.make_way(made)
-    runtimes.announce(made)
+    if options["name"] is None:
+        runtimes.introduce(made)
+    else:  # whoever says a name means what has it now
+        runtimes.announce(made)
     return made
 
 
@@ -178,16 +179,14 @@ def _make_class(packed: Packed, options: dict[str, Any]) -> CloudFunction:
         made = CloudFunction(
             pack(packed.raw, **named, init=init), lambda: pack(packed.raw, **named, init=init)
         )
-        runtimes.make_way(made)
-        runtimes.announce(made)
+        runtimes.introduce(made)
         return made
 
     if _needs_arguments(packed):
         runtimes.state.unbound.add(packed.spec.name)
         return Unbound(packed, rebind)
     made = CloudClass(packed, rebind, lambda: pack(packed.raw, **named))
-    runtimes.make_way(made)
-    runtimes.announce(made)
+    runtimes.introduce(made)
     return made
 
 

@@ -158,15 +158,22 @@ def announce(made: CloudFunction) -> None:
         _register(client, made)
 
 
-def make_way(made: CloudFunction) -> None:
-    """Let ``made`` have its name: one that has it, and is not an earlier version of it, steps aside.
+def introduce(made: CloudFunction) -> None:
+    """`announce` it, but one that has its name, and is not an earlier version of it, steps aside first.
 
-    Should that be used again, it is registered under a name of its own.
+    Should that be used again, it is registered under a name of its own. If it is just being called, ``made``
+    steps aside instead: that call may have taken the name already.
     """
     with state.lock:
         former = state.known.get(made.name)
         if former is not None and _are_two(former._packed, made._packed):
+            home, former._home = former._home, None  # calls that begin from now on wait for the lock
+            if former._uses:
+                former._home = home
+                _step_aside(made)
+                return
             _step_aside(former)
+        announce(made)
 
 
 def _are_two(former: Packed, made: Packed) -> bool:

@@ -12,10 +12,10 @@ import sys
 from collections import deque
 from collections.abc import Generator, Iterable, Iterator, Sequence
 from itertools import chain, islice
-from typing import Any, NamedTuple, NoReturn
+from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 from cloudburst_nb.arguments import FILLED_IN, plain_arguments
-from cloudburst_nb.calling import Callee, Caller, is_at_hand, rows_in
+from cloudburst_nb.calling import is_at_hand, rows_in
 from cloudburst_nb.cancelling import cancel_all
 from cloudburst_nb.failures import exception_of
 from cloudburst_nb.future import CloudburstFuture
@@ -40,13 +40,17 @@ from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.triage import NUMBERS
 from cloudburst_runtime.values import decode_own
 
+if TYPE_CHECKING:
+    from cloudburst_nb.client import Client
+    from cloudburst_nb.function import CloudFunction
+
 Arguments = tuple[Any, ...]
 Apart = Args | Arguments
 """Those of an element that has a call of its own: encoded, unless a future is among them."""
 Values = Generator[Any, None, None]
 
 
-def values_of(client: Caller, callee: Callee, iterables: Sequence[Iterable[Any]]) -> Values:
+def values_of(client: Client, function: CloudFunction, iterables: Sequence[Iterable[Any]]) -> Values:
     """Of a function for each element, in the session that is in force now.
 
     Where calls are to come out alike each time, how they are made must not depend on how long they take.
@@ -54,16 +58,16 @@ def values_of(client: Caller, callee: Callee, iterables: Sequence[Iterable[Any]]
     shell = client._shell
     rows = chain(zip(*iterables, strict=False))  # a `zip` that has ended would draw from its first again
     if shell.is_recorded or shell.core.config.seed is not None or current(client):
-        values = _one_by_one(client, callee, rows, contextvars.copy_context())
+        values = _one_by_one(client, function, rows, contextvars.copy_context())
     else:
-        source = _Source(client, callee().name, rows, all(map(is_at_hand, iterables)))
-        values = _Bundling(client, callee, source, rows_in(iterables)).values()
-    values.__qualname__ = f"{callee().name}.imap"  # type: ignore[attr-defined]
+        source = _Source(client, function, rows, all(map(is_at_hand, iterables)))
+        values = _Bundling(client, function, source, rows_in(iterables)).values()
+    values.__qualname__ = f"{function.name}.imap"  # type: ignore[attr-defined]
     return values
 
 
 def _one_by_one(
-    client: Caller, callee: Callee, rows: Iterator[Arguments], context: contextvars.Context
+    client: Client, function: CloudFunction, rows: Iterator[Arguments], context: contextvars.Context
 ) -> Values:
     """A call for each, and always as many ahead."""
     ahead: deque[CloudburstFuture] = deque()
@@ -73,7 +77,8 @@ def _one_by_one(
         while True:
             try:
                 for row in () if error else islice(rows, count - len(ahead)):
-                    ahead.append(context.run(client._call_plain, "function", callee().name, row, {}, []))
+                    with function._in_use(client) as name:
+                        ahead.append(context.run(client._call_plain, "function", name, row, {}, []))
             except Exception as raised:
                 error = raised
             if not ahead:
@@ -98,8 +103,8 @@ class _Piece(NamedTuple):
 class _Bundling:
     """Short calls go in bundles. ``length``: how many elements there are at most; 0 if that is not known."""
 
-    def __init__(self, client: Caller, callee: Callee, source: _Source, length: int) -> None:
-        self._client, self._callee, self._source = client, callee, source
+    def __init__(self, client: Client, function: CloudFunction, source: _Source, length: int) -> None:
+        self._client, self._function, self._source = client, function, source
         self._sizing, self._length = Sizing(), length
         self._ahead = ReadAhead(client._shell.core.config)
         self._running: dict[CloudburstFuture, _Piece] = {}
@@ -137,7 +142,7 @@ class _Bundling:
 
     def _count(self) -> int:
         """How many elements the next call may be for."""
-        spec = self._callee()
+        spec = self._function._newest()._packed.spec
         return 1 if spec.batching or spec.timeout is not None else self._sizing.length
 
     def _draw(self) -> None:
@@ -160,7 +165,8 @@ class _Bundling:
             self._call(_Piece(start, [], []), alone(elements[0]))
 
     def _call(self, piece: _Piece, args: Apart) -> None:
-        future = self._client._call_sessionless(self._callee().name, args)
+        with self._function._in_use(self._client) as name:
+            future = self._client._call_sessionless(name, args)
         self._running[future] = piece
         nbytes = args.value.nbytes if isinstance(args, Args) else 0
         self._ahead.sent(piece.start, len(piece.bundled) or 1, nbytes)
@@ -236,9 +242,11 @@ class _Source:
         Why there is no further one.
     """
 
-    def __init__(self, client: Caller, name: str, rows: Iterator[Arguments], is_at_hand: bool) -> None:
+    def __init__(
+        self, client: Client, function: CloudFunction, rows: Iterator[Arguments], is_at_hand: bool
+    ) -> None:
         """``is_at_hand``: drawing takes no time and runs none of the caller's code."""
-        self._settled, self._name, self._rows = client._shell.settled, name, rows
+        self._settled, self._function, self._rows = client._shell.settled, function, rows
         self._is_at_hand = self._has_only_numbers = is_at_hand
         self.error: Exception | None = None
 
@@ -272,7 +280,7 @@ class _Source:
                 elements.append(pickled)
                 nbytes = len(pickled)
             else:
-                args = plain_arguments(self._name, row, {}, self._settled, series)
+                args = plain_arguments(self._function.name, row, {}, self._settled, series)
                 if args is None or args.refs or args.value.shared or args.value.nbytes > ITEM_BYTES_MAX:
                     return args or row
                 elements.append(encoded(args.value))

@@ -9,6 +9,7 @@ import os
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
 import pytest
@@ -257,6 +258,30 @@ class TestNamesakes:
 
     def test_and_so_of_a_map(self, times):
         assert cb.gather(times(2).map(times(factor)(1) for factor in (3, 5))) == [6, 10]
+
+    @pytest.mark.parametrize("how", ["call", "map", "imap"])
+    def test_or_by_a_thread_while_the_arguments_are_encoded(self, times, how):
+        class One:
+            def __reduce__(self):
+                thread = threading.Thread(target=lambda: others.append(times(7)))
+                thread.start()
+                thread.join()
+                return int, (1,)
+
+        double, others = times(2), []
+        if how == "imap":
+            assert list(double.imap([One()])) == [2]
+        else:
+            assert (double(One()) if how == "call" else double.map([One()])[0]).get() == 2
+        assert {other(1).get() for other in others} == {7}
+        assert times(3).name == "scaled"
+
+    def test_of_two_that_threads_make_at_once_neither_replaces_the_other(self, times):
+        def work(factor):
+            return {times(factor)(1).get() for _ in range(30)}
+
+        with ThreadPoolExecutor(3) as pool:
+            assert list(pool.map(work, (2, 3, 5))) == [{2}, {3}, {5}]
 
 
 class TestEnds:
