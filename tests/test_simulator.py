@@ -139,6 +139,7 @@ LEVEL_REGRESSIONS = (
     ("nested/layered", 41),  # amid long waits a level was forgotten, and its executor given away
     ("nested/crowded", 653),  # new callers got the kept executor, for other load had hidden that they wait
     ("filling/stores", 1041),  # a deletion was forgotten before the last store's files were taken over
+    ("dsrr/full", 985002),  # the last reads came while gossip that had overtaken itself was still sent again
     (LIMITS, 77),  # the timer of time-outs ended an executor that built a copy
 )
 

@@ -33,6 +33,13 @@ def pending(world: World) -> list[str]:
     return found + _of("node", _node(world))
 
 
+def has_gossip(world: World) -> bool:
+    """Whether a store has told another of changes, and does not know yet that it has taken them."""
+    steward = world.node().core.steward
+    cores = [] if steward is None else [steward.store, *(store.core for store in world.stores())]
+    return any(core.exchange.due is not None for core in cores)
+
+
 def stale(world: World) -> list[str]:
     """Cached entries that differ from the store's and would be shown to one who knows all that it knows."""
     replicas = {replica.name: replica for replica in _replicas(world)}

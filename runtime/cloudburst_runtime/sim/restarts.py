@@ -16,6 +16,7 @@ from random import Random
 
 import msgspec
 
+from cloudburst_runtime.anna.gossip import WINDOW
 from cloudburst_runtime.sim import checkers, crashes, rest
 from cloudburst_runtime.sim.abroad import Host
 from cloudburst_runtime.sim.consistency.judge import broken
@@ -68,6 +69,8 @@ def drive(level: str, several: bool, hosts: int, world: World) -> list[str]:
     visitors = _begin(world, level, LIVES, MORE)
     world.run(world.now + REST_MS, lambda: all(visitor.done for visitor in visitors))
     world.run(world.now + SPREAD_MS)
+    # Batches are taken in order: where they overtake each other, a resend may bring on only one of them.
+    world.run(world.now + (WINDOW + 1) * world.config.resend_ms, lambda: not rest.has_gossip(world))
     _last_reads(world, level)
     world.run(world.now + REST_MS)
     wrong = [*checkers.ends(world.history), *broken(world.history)]
