@@ -69,8 +69,8 @@ def drive(level: str, several: bool, hosts: int, world: World) -> list[str]:
     visitors = _begin(world, level, LIVES, MORE)
     world.run(world.now + REST_MS, lambda: all(visitor.done for visitor in visitors))
     world.run(world.now + SPREAD_MS)
-    # Batches are taken in order: where they overtake each other, a resend may bring on only one of them.
-    world.run(world.now + (WINDOW + 1) * world.config.resend_ms, lambda: not rest.has_gossip(world))
+    if not world.faults.ordered:  # batches are taken in order, so a resend may bring on only one of them
+        world.run(world.now + (WINDOW + 1) * world.config.resend_ms, lambda: not rest.has_gossip(world))
     _last_reads(world, level)
     world.run(world.now + REST_MS)
     wrong = [*checkers.ends(world.history), *broken(world.history)]
