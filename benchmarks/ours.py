@@ -382,6 +382,10 @@ class Cloudburst(Programs, State, Data, Deaths, Notebook):
         refs = self._elements(count)
         return timed(lambda: self.cb.gather(self.same.map(refs)), expect=list(range(count)), each=count)
 
+    def streamed_keys(self, count: int) -> Probe:
+        refs = self._elements(count)
+        return timed(lambda: list(self.same.imap(refs)), expect=list(range(count)), each=count)
+
     def _elements(self, count: int) -> list[Any]:
         """References to keys that have the numbers up to this one."""
         refs = [self.cb.ref(f"element{index}") for index in range(count)]

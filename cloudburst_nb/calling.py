@@ -177,19 +177,6 @@ class Caller(Connection):
         shell.submit(call, future)
         return future
 
-    def _call_sessionless(self, name: str, args: Args | tuple[Any, ...]) -> CloudburstFuture:
-        """The same of a function, in no session; its arguments are encoded, unless futures are among them."""
-        number, now = self._shell.begin("function", name), now_ms()
-        call = OwnedCall(number, "function", name, {}, True, True, submitted=now)
-        packed = call.args[None] = (
-            args if isinstance(args, Args) else with_futures(self, name, args, {}, call)
-        )
-        future = CloudburstFuture(self, number, name, _NO_NODES, now)
-        if packed.refs:
-            call.refs = future._refs = keys_of(packed.refs)
-        self._shell.submit(call, future)
-        return future
-
     def _make_in(self, session: ClientSession, call: OwnedCall, level: str | None = None) -> None:
         """A call is made in this session, now; perhaps at a level of its own."""
         call.level, call.session = level or session.level, session
@@ -236,14 +223,14 @@ class Caller(Connection):
     def _call_together(
         self,
         name: str,
-        rows: Iterable[tuple[Any, ...]],
+        rows: Iterable[tuple[Any, ...] | Args],
         left: int,
         session: ClientSession | None,
         series: Series,
     ) -> list[CloudburstFuture]:
         """Some calls that are sent in one piece; those that wait for futures are submitted by themselves.
 
-        ``left``: how many the map has from these on.
+        ``rows`` may be encoded already. ``left``: how many the map has from these on.
         """
         calls: list[OwnedCall] = []
         plain: list[CloudburstFuture] = []
@@ -252,8 +239,11 @@ class Caller(Connection):
         nbytes = 0
         for row in rows:
             call = OwnedCall(new_number(), "function", name, {}, True, True, submitted=now)
-            packed = plain_arguments(name, row, {}, settled, series)
-            packed = call.args[None] = packed or with_futures(self, name, row, {}, call)
+            if isinstance(row, tuple):
+                row = plain_arguments(name, row, {}, settled, series) or with_futures(
+                    self, name, row, {}, call
+                )
+            packed = call.args[None] = row
             future = CloudburstFuture(self, call.number, name, _NO_NODES, now)
             futures.append(future)
             if session is not None:

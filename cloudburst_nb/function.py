@@ -234,9 +234,10 @@ class CloudFunction(Composable, Generic[P, T_co]):
         costs about a microsecond. They must not wait for each other. A bundle is one call to `stats`,
         ``retries`` and ``cloudburst.getid()``; what it prints and draws is shown here, before its values.
 
-        Each element has a call of its own if it is large, a reference or a future, and if the function takes
-        batches or has a ``timeout``. So it has in a session, and in a run that is seeded or recorded; there
-        64 elements or more are always drawn before a value is given. For such calls `map` is faster.
+        Each element has a call of its own if it is large, or a future that is not done, and if the function
+        takes batches or has a ``timeout``. So it has in a session, and in a run that is seeded or recorded;
+        there 64 elements or more are always drawn before a value is given. For such calls `map` is faster.
+        What all calls need is best given as ``itertools.repeat(cb.ref(key))``.
 
         Parameters
         ----------

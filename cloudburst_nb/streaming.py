@@ -14,39 +14,26 @@ from collections.abc import Generator, Iterable, Iterator, Sequence
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
-from cloudburst_nb.arguments import FILLED_IN, plain_arguments
 from cloudburst_nb.calling import is_at_hand, rows_in
 from cloudburst_nb.cancelling import cancel_all
+from cloudburst_nb.elements import Apart, Arguments, Drawn, Source
 from cloudburst_nb.failures import exception_of
 from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.interrupting import shorten
 from cloudburst_nb.picture import Picture
-from cloudburst_nb.reading_ahead import SPAN_MS_MIN, ReadAhead, Sizing, calls_max
+from cloudburst_nb.reading_ahead import ReadAhead, Sizing, calls_max
 from cloudburst_nb.sessions import current, resume
-from cloudburst_runtime.bundles import (
-    BUNDLE_BYTES,
-    ITEM_BYTES_MAX,
-    Element,
-    Returned,
-    alone,
-    bundle_of,
-    encoded,
-    value_of,
-)
-from cloudburst_runtime.glossary import Glossary, ItemPickles, reader
+from cloudburst_runtime.bundles import Element, Returned, alone, bundle_of, value_of
+from cloudburst_runtime.glossary import Glossary, reader
 from cloudburst_runtime.messages import Args
 from cloudburst_runtime.series import Series
-from cloudburst_runtime.steady import monotonic
-from cloudburst_runtime.triage import NUMBERS
+from cloudburst_runtime.shell.repeats import unchanging
 from cloudburst_runtime.values import decode_own
 
 if TYPE_CHECKING:
     from cloudburst_nb.client import Client
     from cloudburst_nb.function import CloudFunction
 
-Arguments = tuple[Any, ...]
-Apart = Args | Arguments
-"""Those of an element that has a call of its own: encoded, unless a future is among them."""
 Values = Generator[Any, None, None]
 
 
@@ -60,7 +47,7 @@ def values_of(client: Client, function: CloudFunction, iterables: Sequence[Itera
     if shell.is_recorded or shell.core.config.seed is not None or current(client):
         values = _one_by_one(client, function, rows, contextvars.copy_context())
     else:
-        source = _Source(client, function, rows, all(map(is_at_hand, iterables)))
+        source = Source(client, function, rows, all(map(is_at_hand, iterables)))
         values = _Bundling(client, function, source, rows_in(iterables)).values()
     values.__qualname__ = f"{function.name}.imap"  # type: ignore[attr-defined]
     return values
@@ -100,10 +87,13 @@ class _Piece(NamedTuple):
     glossary: Glossary
 
 
+_Call = tuple[_Piece, Apart]
+
+
 class _Bundling:
     """Short calls go in bundles. ``length``: how many elements there are at most; 0 if that is not known."""
 
-    def __init__(self, client: Client, function: CloudFunction, source: _Source, length: int) -> None:
+    def __init__(self, client: Client, function: CloudFunction, source: Source, length: int) -> None:
         self._client, self._function, self._source = client, function, source
         self._sizing, self._length = Sizing(), length
         self._ahead = ReadAhead(client._shell.core.config)
@@ -119,7 +109,7 @@ class _Bundling:
                 while self._arrived:
                     self._take(self._arrived.popleft())
                 while (rest := ahead.next_rest(self._count())) is not None:
-                    self._send(*rest)
+                    self._send([self._packed(*rest)])
                 if draws := ahead.may_draw():
                     self._draw()
                 if ahead.position in self._ended:
@@ -142,35 +132,64 @@ class _Bundling:
 
     def _count(self) -> int:
         """How many elements the next call may be for."""
+        return self._sizing.length if self._may_bundle() else 1
+
+    def _may_bundle(self) -> bool:
         spec = self._function._newest()._packed.spec
-        return 1 if spec.batching or spec.timeout is not None else self._sizing.length
+        return not spec.batching and spec.timeout is None
 
     def _draw(self) -> None:
         """Send the next elements: as many as make a bundle, or as are at hand."""
+        drawn = self._source.draw(self._count())  # its code may make a namesake: no name is taken yet
+        with unchanging(drawn.large):
+            self._send(self._calls_from(drawn))
+
+    def _calls_from(self, drawn: Drawn) -> Iterator[_Call]:
+        """For these; and if one goes by itself, for as many more as there is room for, to leave with it."""
         ahead, source = self._ahead, self._source
-        elements, glossary, apart = source.draw(self._count())
-        self._send(ahead.drawn, elements, glossary)
-        if apart is not None:
-            try:
-                self._call(_Piece(ahead.drawn, [], []), apart)
-            except Exception as error:  # what is beside a future is encoded only now
-                source.error = error
-        if source.error is not None or not (elements or apart):
-            ahead.stop_at(ahead.drawn)
+        while True:
+            elements, glossary, apart, _ = drawn
+            if elements:
+                yield self._packed(ahead.drawn, elements, glossary)
+            if isinstance(apart, Args):
+                yield _Piece(ahead.drawn, [], []), apart
+            elif apart is not None:
+                self._send_with_futures(ahead.drawn, apart)
+            if source.error is not None or not (elements or apart):
+                ahead.stop_at(ahead.drawn)
+            is_single = apart is not None or not self._may_bundle()
+            if not (is_single and source.is_at_hand and ahead.may_draw()):
+                return
+            drawn = source.draw(self._count())
 
-    def _send(self, start: int, elements: list[Element], glossary: Glossary) -> None:
-        if len(elements) > 1 or glossary:
-            self._call(_Piece(start, elements, glossary), bundle_of(elements, glossary, self._sizing.span_ms))
-        elif elements:
-            self._call(_Piece(start, [], []), alone(elements[0]))
+    def _send_with_futures(self, start: int, row: Arguments) -> None:
+        try:
+            self._send([(_Piece(start, [], []), row)])
+        except Exception as error:  # what is beside them is encoded only now
+            self._source.error = error
+            self._ahead.stop_at(start)
 
-    def _call(self, piece: _Piece, args: Apart) -> None:
+    def _packed(self, start: int, elements: list[Element], glossary: Glossary) -> _Call:
+        if len(elements) == 1 and not glossary:
+            return _Piece(start, [], []), alone(elements[0])
+        return _Piece(start, elements, glossary), bundle_of(elements, glossary, self._sizing.span_ms)
+
+    def _send(self, calls: Iterable[_Call]) -> None:
+        leaving: deque[_Piece] = deque()
+
+        def noted() -> Iterator[Apart]:
+            for piece, args in calls:
+                nbytes = args.value.nbytes if isinstance(args, Args) else 0
+                self._ahead.sent(piece.start, len(piece.bundled) or 1, nbytes)
+                leaving.append(piece)
+                yield args
+
+        rows, series = noted(), Series()
         with self._function._in_use(self._client) as name:
-            future = self._client._call_sessionless(name, args)
-        self._running[future] = piece
-        nbytes = args.value.nbytes if isinstance(args, Args) else 0
-        self._ahead.sent(piece.start, len(piece.bundled) or 1, nbytes)
-        future._subscribe(self._arrived.append)
+            while made := self._client._call_together(name, rows, 0, None, series):
+                for future in made:
+                    self._running[future] = leaving.popleft()
+                    future._subscribe(self._arrived.append)
 
     # ------------------------------------------------------------ receiving
 
@@ -231,72 +250,3 @@ def _show(future: CloudburstFuture) -> None:
 
             for figure in step.figures:
                 display(Picture(figure))  # type: ignore[no-untyped-call]
-
-
-class _Source:
-    """The elements, as they are when they are drawn.
-
-    Attributes
-    ----------
-    error
-        Why there is no further one.
-    """
-
-    def __init__(
-        self, client: Client, function: CloudFunction, rows: Iterator[Arguments], is_at_hand: bool
-    ) -> None:
-        """``is_at_hand``: drawing takes no time and runs none of the caller's code."""
-        self._settled, self._function, self._rows = client._shell.settled, function, rows
-        self._is_at_hand = self._has_only_numbers = is_at_hand
-        self.error: Exception | None = None
-
-    def draw(self, count: int) -> tuple[list[Element], Glossary, Apart | None]:
-        """Up to so many for a bundle; and the one after them, if that was drawn and is not for one."""
-        elements: list[Element] = []
-        pickles = ItemPickles(ITEM_BYTES_MAX, is_steady=self._is_at_hand)
-        try:
-            if self._has_only_numbers and (numbers := self._numbers(count)):
-                return numbers, [], None
-            return elements, pickles.glossary, self._fill(elements, pickles, count)
-        except Exception as error:
-            self.error = error
-            return elements, pickles.glossary, None
-
-    def _numbers(self, count: int) -> list[Any]:
-        """The next ones, if nothing else is in them: they need not be looked at one by one."""
-        drawn = list(islice(self._rows, count))
-        if NUMBERS.issuperset(map(type, chain.from_iterable(drawn))):
-            return drawn
-        self._has_only_numbers, self._rows = False, chain(drawn, self._rows)
-        return []
-
-    def _fill(self, elements: list[Element], pickles: ItemPickles, count: int) -> Apart | None:
-        room, until = BUNDLE_BYTES, monotonic() + SPAN_MS_MIN / 1000
-        series = Series() if self._is_at_hand else None
-        for row in islice(self._rows, count):
-            if (nbytes := _size_if_bare(row)) is not None:
-                elements.append(row)
-            elif FILLED_IN.isdisjoint(map(type, row)) and (pickled := pickles.of((row, {}))):
-                elements.append(pickled)
-                nbytes = len(pickled)
-            else:
-                args = plain_arguments(self._function.name, row, {}, self._settled, series)
-                if args is None or args.refs or args.value.shared or args.value.nbytes > ITEM_BYTES_MAX:
-                    return args or row
-                elements.append(encoded(args.value))
-                nbytes = args.value.nbytes
-            room -= nbytes
-            if room <= 0 or monotonic() > until:
-                break
-        return None
-
-
-def _size_if_bare(row: Arguments) -> int | None:
-    """The length of its texts, if there is nothing but these and numbers, and it is small."""
-    nbytes = 0
-    for arg in row:
-        if type(arg) is str or type(arg) is bytes:
-            nbytes += len(arg)
-        elif type(arg) not in NUMBERS:
-            return None
-    return nbytes if nbytes < ITEM_BYTES_MAX else None

@@ -64,7 +64,16 @@ def many(effort: Effort) -> list[Case]:
             **limit,
         ),
         *(
-            Case(GROUP, name.format(count), probe, (count,), peers=False, each=each, **limit, **_own(probe))
+            Case(
+                GROUP,
+                name.format(count),
+                probe,
+                (count,),
+                peers=False,
+                each=each,
+                **limit,
+                **_own(probe, count),
+            )
             for name, probe, each in OURS_ALONE[: 1 if effort.quick else None]
         ),
     ]
@@ -75,8 +84,10 @@ def by_imap(probe: str, *args: Any, **options: Any) -> tuple[Row]:
     return (Row("cloudburst", probe, args, BY_IMAP, options),)
 
 
-def _own(probe: str) -> dict[str, Any]:
-    """A runtime of its own for what leaves more keys behind with each sample."""
+def _own(probe: str, count: int) -> dict[str, Any]:
+    """A runtime of its own for what leaves more keys behind with each sample; `imap` beside a map."""
+    if probe == "mapped_keys":
+        return {"rows": by_imap("streamed_keys", count)}
     return {"options": {"only_for": "output keys"}} if probe == "chains_into_keys" else {}
 
 

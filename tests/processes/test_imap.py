@@ -220,6 +220,90 @@ class TestValues:
         assert next(numbers) == 3
 
 
+@pytest.mark.usefixtures("client")
+class TestReferencesAndFutures:
+    @pytest.mark.parametrize("wrap", [list, iter])
+    def test_go_in_bundles_beside_any_other_argument(self, wrap):
+        keys = [f"number {x}" for x in range(100)]
+        for x, key in enumerate(keys):
+            cb.put(key, x)
+        futures = cb.function(lambda x: np.full(x * 10, x), name="filled").map(range(1, 101))
+        cb.gather(futures)
+        others = [1, [2], 3j, "four"] * 25
+        rows = [*zip(map(cb.ref, keys), others, futures, itertools.repeat(cb.ref(keys[7])))] * 30
+        row = cb.function(lambda a, b, c, d: (a, b, int(c[-1]), d), name="row")
+        got = list(row.imap(*map(wrap, zip(*rows, strict=True))))
+        assert got == [(x, others[x], x + 1, 7) for x in range(100)] * 30
+        assert row.stats().calls < len(rows) / 3
+
+    def test_each_call_has_a_value_of_its_own_unless_it_needs_no_copy(self):
+        cb.put("empty", [])
+        future = cb.function(lambda: ([], np.zeros(1_000)), name="empty")()
+        future.get()
+
+        @cb.function
+        def grown(copied, given, shared):
+            for each in (copied, given[0], shared):
+                each.append(1)
+            given[1][0] += 1
+            return (len(copied), len(given[0]), given[1][0]), len(shared)
+
+        rows = [(cb.ref("empty"), future, cb.ref("empty", copy=False))] * MANY
+        own, shared = zip(*grown.imap(*zip(*rows, strict=True)), strict=True)
+        assert set(own) == {(1, 1, 1)}
+        assert max(shared) > MANY / 10
+
+    def test_a_call_finds_what_the_one_before_it_in_its_bundle_has_written(self):
+        @cb.function
+        def raised(cloudburst, highest, x):
+            cloudburst.put("highest", x + 1, lattice="max")
+            return cloudburst.getid(), highest >= x
+
+        cb.put("highest", 0, lattice="max")
+        got = raised.imap(itertools.repeat(cb.ref("highest")), range(MANY))
+        assert {found for (before, _), (at, found) in itertools.pairwise(got) if at == before} == {True}
+
+    def test_values_before_a_key_that_is_missing_do_not_wait_for_it(self):
+        cb.put("there", -1)
+        refs = [cb.ref(f"late {x}" if x > MANY and x % 10 == 0 else "there") for x in range(MANY + 100)]
+        got = []
+        for value in cb.function(lambda x: x, name="same").imap(refs):
+            got.append(value)
+            if len(got) > MANY and len(got) % 10 == 0:
+                cb.put(f"late {len(got)}", len(got))
+        assert got == [x if x > MANY and x % 10 == 0 else -1 for x in range(len(refs))]
+
+    def test_a_view_of_the_store_is_said_to_be_one(self):
+        cb.put("zeros", np.zeros(10_000))
+        written = cb.function(lambda x: x if type(x) is int else x.fill(1), name="written")
+        got, error = until_it_raises(written.imap([*range(MANY), cb.ref("zeros")]))
+        assert len(got) == MANY
+        assert "views of the store" in "".join(error.__notes__)
+
+    def test_what_a_future_has_raised_and_what_cannot_travel_beside_one_come_in_their_turn(self):
+        second = cb.function(lambda a, b: b, name="second")
+        inverse = cb.function(lambda x: 1 / x, name="inverse")
+        done, failed, waiting = inverse(1), inverse(0), inverse(cb.ref("never"))
+        done.get(), failed.exception()
+        lock = threading.Lock()
+        for last, kind in [((failed, 0), ZeroDivisionError), ((waiting, lock), SerializationError)]:
+            rows = [*zip(itertools.repeat(done), range(MANY)), last, (done, 0)]
+            got, error = until_it_raises(second.imap(*zip(*rows, strict=True)))
+            assert (got, type(error)) == (list(range(MANY)), kind)
+        waiting.cancel()
+
+    def test_beside_a_large_array_which_is_as_it_was_when_it_was_drawn(self):
+        cb.put("one", 1)
+        two, large, got = cb.function(lambda: 2, name="two")(), np.zeros(100_000), []
+        two.get()
+        total = cb.function(lambda a, b, large: a + b + large[50_001], name="total")
+        for value in total.imap([cb.ref("one")] * MANY, [two] * MANY, [large] * MANY):
+            got.append(value)
+            large[50_001] = len(got)
+        assert got == sorted(got)
+        assert got[0] == 3 < got[-1]
+
+
 @pytest.fixture(params=["in bundles", "with a time-out", "in a session"])
 def timeout(request, client):
     """That of a function, for each way in which its calls are made."""

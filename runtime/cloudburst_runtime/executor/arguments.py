@@ -38,7 +38,7 @@ class Arguments:
     """
 
     def __init__(self, uncopied: Uncopied, lend: Lend) -> None:
-        self._uncopied = uncopied
+        self.uncopied = uncopied
         self._lend = lend
 
     def of_task(self, task: Task, fixed: Args | None = None) -> tuple[list[Any], dict[str, Any]]:
@@ -55,7 +55,7 @@ class Arguments:
             if task.resolved:
                 for ref in fixed.refs:
                     if (kept := task.resolved.get(ref.slot)) is not None:  # a replay may lack one
-                        found = reveal(kept) if ref.copy else self._uncopied(ref.key, kept, task.id)
+                        found = reveal(kept) if ref.copy else self.uncopied(ref.key, kept, task.id)
                         _fill(args, kwargs, ref.slot, found)
             for inline in fixed.inline:
                 _fill(args, kwargs, inline.slot, decode_own(self._lent(inline.value, task)))

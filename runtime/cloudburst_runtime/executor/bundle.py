@@ -1,7 +1,8 @@
 """Makes the calls of a bundle (`bundles`), within the sandbox's one attempt at it.
 
 Law: each call finds the process as it would by itself, and none is made after one has failed. A bundle ends
-early rather than keep its calls from other executors: its client sends the rest again.
+early rather than keep its calls from other executors, or wait for a key: its client sends the rest again.
+A reference is read when it is its call's turn, for the calls before may have written the key.
 """
 
 from __future__ import annotations
@@ -14,15 +15,20 @@ from typing import TYPE_CHECKING, Any
 
 from cloudburst_runtime.bundles import (
     BUNDLE_BYTES,
+    ELEMENTS,
     ITEM_BYTES_MAX,
     OVERRUN,
     Element,
+    Holed,
     encoded,
+    refs_of,
     uncopied,
     value_of,
 )
 from cloudburst_runtime.executor.figures import PYPLOT
 from cloudburst_runtime.glossary import ItemPickles, Load, reader
+from cloudburst_runtime.lattices import AnyLattice
+from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import Failure
 from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.triage import NUMBERS
@@ -31,6 +37,9 @@ from cloudburst_runtime.values import decode_own, encode
 if TYPE_CHECKING:
     from cloudburst_runtime.executor.sandbox import Sandbox
     from cloudburst_runtime.executor.tasks import Task
+
+READ_AHEAD_MAX = 64
+"""The keys of so many calls are asked of the store at once."""
 
 
 class Bundle:
@@ -43,15 +52,20 @@ class Bundle:
         self._failure: Failure | None = None
         self._pickles = ItemPickles(ITEM_BYTES_MAX)
         self._room_bytes = OVERRUN * BUNDLE_BYTES
+        self._elements: list[Element] = []
+        self._awaited: dict[str, Any] = {}
+        """What the references of the first call have become."""
+        self._asked: set[str] = set()
 
-    def run(self, call: Callable[..., Any], leading: list[Any], argument: Any) -> tuple[Any, ...]:
+    def run(self, call: Callable[..., Any], leading: list[Any], given: dict[str, Any]) -> tuple[Any, ...]:
         """The fields of what is `Returned`; ``leading``: the user library, if each call gets that."""
         if self._task.batching:
             raise TypeError("the function was replaced by one that takes batches: begin its imap() again")
-        elements, glossary, span_ms = argument
+        self._elements, glossary, span_ms = given.pop(ELEMENTS)
+        self._awaited = given
         until = (self._started + OVERRUN * span_ms) / 1000
         try:
-            self._call_each(partial(call, *leading) if leading else call, elements, reader(glossary), until)
+            self._call_each(partial(call, *leading) if leading else call, reader(glossary), until)
         except BaseException as error:
             self._sandbox.in_user_code = False
             if self._task.cancelled:
@@ -59,11 +73,14 @@ class Bundle:
             self._failure = self._sandbox.failure_of(error, self._task, self._started)
         return self._results, self._has_encoded, self._failure, self._pickles.glossary
 
-    def _call_each(self, call: Callable[..., Any], elements: list[Element], load: Load, until: float) -> None:
+    def _call_each(self, call: Callable[..., Any], load: Load, until: float) -> None:
         sandbox, keep, modules = self._sandbox, self._results.append, sys.modules
         where, out, err = sandbox.whereabouts, sandbox.streams.stdout, sandbox.streams.stderr
-        for element in elements:
-            result = call(*(element if type(element) is tuple else self._arguments(element, load)))
+        for element in self._elements:
+            args = element if type(element) is tuple else self._outside(self._arguments, element, load)
+            if args is None:
+                return
+            result, args = call(*args), None  # they may be large
             if type(result) is CoroutineType:
                 result = sandbox.complete(result)
             if type(result) in NUMBERS:
@@ -76,9 +93,38 @@ class Bundle:
                 return
 
     def _arguments(self, element: Any, load: Load) -> Any:
-        if type(element) is bytes:
-            return self._outside(load, element)[0]
-        return self._outside(decode_own, value_of(element))[0]
+        """None if a key cannot be read now."""
+        if type(element) is dict:
+            return self._filled(element, load)
+        if type(element) is tuple:
+            return element
+        return (load(element) if type(element) is bytes else decode_own(value_of(element)))[0]
+
+    def _filled(self, element: Holed, load: Load) -> list[Any] | None:
+        args, task = [*self._arguments(element[None], load)], self._task
+        for at, filling in element.items():
+            if at is None:
+                continue
+            if type(filling) is list:
+                args[at] = decode_own(value_of(filling))
+            elif self._awaited:
+                args[at] = self._awaited.pop(str(at))
+            else:
+                key, copy = filling
+                if (held := self._read(key)) is None:
+                    return None
+                task.resolved = {at: held}  # for `hints`
+                args[at] = reveal(held) if copy else self._sandbox.arguments.uncopied(key, held, task.id)
+        return args
+
+    def _read(self, key: str) -> AnyLattice | None:
+        keys = [key]
+        if key not in self._asked:
+            coming = self._elements[len(self._results) :][:READ_AHEAD_MAX]
+            self._asked = {ref.key for element in coming for ref in refs_of(element)}
+            keys += self._asked - {key}
+        found = self._sandbox.referred(self._task, keys)
+        return None if found is None else found[0]
 
     def _keep(self, result: Any) -> bool:
         """Returns whether there is room for more."""

@@ -144,7 +144,7 @@ class Sandbox:
         self._dropped = dropped
         self._share = share
         self._soon = soon
-        self._arguments = arguments.Arguments(uncopied, lend)
+        self.arguments = arguments.Arguments(uncopied, lend)
         self.in_user_code = self.at_task = self.loading = False
         self.tasks: list[Task] = []
         self.forked, self.loaded_at = False, 0.0
@@ -206,7 +206,7 @@ class Sandbox:
         if type(task.function) is Fused:
             outcome, self.at_task = self._run_whole(task, task.function), False
             return outcome
-        failure, result, started, ended, decode_ms = self._attempt(task, self._arguments.of_task)
+        failure, result, started, ended, decode_ms = self._attempt(task, self.arguments.of_task)
         if not waits and ended - started > LONG_MS:
             self._soon(task)
         value, invalid = None, False
@@ -279,7 +279,7 @@ class Sandbox:
             if task.cancelled and self.is_unwanted(task):
                 raise Interrupted  # before there was anything to interrupt
             if kwargs and ELEMENTS in kwargs:
-                result = bundle.Bundle(self, task, started).run(loaded.call, args, kwargs[ELEMENTS])
+                result = bundle.Bundle(self, task, started).run(loaded.call, args, kwargs)
             else:
                 result = loaded.call(*args, **kwargs)
             if type(result) is CoroutineType:
@@ -299,7 +299,7 @@ class Sandbox:
     def _run_whole(self, task: Task, fused: Fused) -> Outcome:
         """Run the functions of a DAG as `run_one` would each, in one loop: they take less time than it takes
         to make a task and an outcome. Those that use the store do so as the whole."""
-        walk, where, streams = Walk(task, self._referred), self.whereabouts, self.streams
+        walk, where, streams = Walk(task, self.referred), self.whereabouts, self.streams
         fixed, numbers, values, bare, laps = walk.fixed, walk.numbers, walk.values, walk.bare, walk.laps
         out, err = streams.stdout, streams.stderr
         failure, ended = None, monotonic() * 1000.0
@@ -318,7 +318,7 @@ class Sandbox:
                 if node not in fixed:
                     args, kwargs = numbers.get(node, ()), None
                 elif node in walk.holed:
-                    args, kwargs = self._arguments.of_task(task, walk.holed[node])
+                    args, kwargs = self.arguments.of_task(task, walk.holed[node])
                 else:
                     args, kwargs = decode_own(fixed[node])
                 if sources:
@@ -374,7 +374,7 @@ class Sandbox:
             fused.writes = True
         return walk.outcome(stdout, stderr)
 
-    def _referred(self, task: Task, keys: list[str]) -> list[AnyLattice | None] | None:
+    def referred(self, task: Task, keys: list[str]) -> list[AnyLattice | None] | None:
         """As `fusion.Read`. Why the store cannot be read, the function is told when it runs by itself."""
         try:
             return self.library._for(task)._lookup_fresh(keys)
@@ -485,7 +485,7 @@ class Sandbox:
         it is one run, for which the first task asks. What was cancelled before that is left out.
         """
         self.tasks = tasks
-        batch, runs = arguments.Batch(wanted_of(tasks), self._arguments), []
+        batch, runs = arguments.Batch(wanted_of(tasks), self.arguments), []
         given: dict[TaskId, Given] = dict.fromkeys((task.id for task in tasks), (None, LEFT_OUT, False))
         while batch.left:
             failure, results, *times = self._attempt(batch.left[0], batch.columns)
