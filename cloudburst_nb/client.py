@@ -103,7 +103,8 @@ class Client(Futures, Keys, Stores):
         return self._adopted(made)
 
     def _adopted(self, made: CloudFunction) -> CloudFunction:
-        self._adopt(made)
+        with runtimes.state.lock:
+            self._adopt(made)
         return made
 
     def _adopt(self, made: CloudFunction) -> None:
@@ -267,12 +268,13 @@ class Client(Futures, Keys, Stores):
         >>> pipe(2).get()
         6
         """
-        spec = spec_of(
-            check_name(name, "DAG"), what, functions, edges, colocated=colocated, gpu=gpu, batching=batching
-        )
-        dag = self.define_dag(spec, replace)
+        check_name(name, "DAG")
         user = sys._getframe((level := frames_of_ours()) - 1)
-        for replaced in runtimes.note_given(spec, (user.f_code.co_filename, user.f_lineno)):
+        with runtimes.state.lock:  # no thread is to take a name from its functions meanwhile
+            spec = spec_of(name, what, functions, edges, colocated=colocated, gpu=gpu, batching=batching)
+            dag = self.define_dag(spec, replace)
+            taken = runtimes.note_given(spec, (user.f_code.co_filename, user.f_lineno))
+        for replaced in taken:
             text = (
                 f"an earlier DAG was given another {replaced!r}, and runs this one from now on, since DAGs "
                 "go by names: make all of them before the first DAG, or give each a name of its own, with "

@@ -93,8 +93,8 @@ class CloudFunction(Composable, Generic[P, T_co]):
         """One for each call that has taken its name and is not submitted yet: see `runtimes.introduce`."""
         self._version = 0
         self._copy_of = ""
-        self._given_to: tuple[str, object] | None = None
-        """The last DAG that was defined with it, and on which occasion."""
+        self._given_to: runtimes.Given | None = None
+        """The last DAG that was defined with it."""
         self._imported = bool(inplace.home) and _amid_import()
         """Whether an executor has it from a module that it imports: there it is a plain function."""
         self._take(packed, pack_again)

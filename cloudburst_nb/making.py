@@ -110,10 +110,11 @@ def function(
         What to register; without it, a decorator is returned.
     name
         The name to register under; the function's own if not given. A name that is registered gets a new
-        version, which is used from the next call on; calls in flight finish on the old one. But functions
-        that one ``def`` makes, in a loop or in another function, exist side by side, each with what it has
-        captured: the last one has the name, and an earlier one gets its own, such as ``"scale_1"``, when it
-        is used again. One that is made while a call or a `map` of that is being sent gets its own at once.
+        version, which is used from the next call on; calls in flight finish on the old one. But those that
+        one ``def`` or ``class`` makes, in a loop or in a function, exist side by side, each with what it has
+        captured: the last one has the name, which DAGs follow, and an earlier one gets its own, such as
+        ``"scale_1"``, when it is used again. One that is made while a call or a `map` of that is being sent,
+        while that is in another thread's DAG, or in an executor, gets its own at once.
     retries
         How often a call is run again when its executor was lost: it runs at least once, and may run twice.
         Exceptions of user code are not retried.
@@ -171,7 +172,7 @@ def _make(obj: Any, options: dict[str, Any]) -> CloudFunction:
 
 
 def _make_class(packed: Packed, options: dict[str, Any]) -> CloudFunction:
-    named = {**options, "name": packed.spec.name}
+    named, is_named = {**options, "name": packed.spec.name}, options["name"] is not None
 
     @refusing
     def rebind(args: tuple[Any, ...], kwargs: dict[str, Any]) -> CloudFunction:
@@ -179,14 +180,14 @@ def _make_class(packed: Packed, options: dict[str, Any]) -> CloudFunction:
         made = CloudFunction(
             pack(packed.raw, **named, init=init), lambda: pack(packed.raw, **named, init=init)
         )
-        runtimes.introduce(made)
+        runtimes.introduce(made, is_named)
         return made
 
     if _needs_arguments(packed):
         runtimes.state.unbound.add(packed.spec.name)
         return Unbound(packed, rebind)
     made = CloudClass(packed, rebind, lambda: pack(packed.raw, **named))
-    runtimes.introduce(made)
+    runtimes.introduce(made, is_named)
     return made
 
 

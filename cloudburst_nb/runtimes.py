@@ -14,7 +14,7 @@ import sys
 import threading
 import weakref
 from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from cloudburst_nb.capturing import by_reference, definition_of
 from cloudburst_nb.errors import RuntimeUnavailable
@@ -27,6 +27,14 @@ if TYPE_CHECKING:
     from cloudburst_nb.packaging import Packed
     from cloudburst_runtime.launch.local import LocalRuntime
     from cloudburst_runtime.messages import DagSpec
+
+
+class Given(NamedTuple):
+    """A function was given to this DAG: in a cell, or where there are none by a line."""
+
+    dag: str
+    occasion: object
+    thread: threading.Thread
 
 
 class State:
@@ -48,7 +56,7 @@ class State:
         Bound classes, and functions of a loop, whose name another one has since, by the name that they get if
         they are used again.
     followed
-        By a name that such a one has lost: the last DAG that it was given to, and on which occasion.
+        By a name that such a one has lost: the last DAG that it was given to.
     ended
         Why there is no runtime, once there was one.
     detached
@@ -64,7 +72,7 @@ class State:
         self.unbound: set[str] = set()
         self.dags: dict[str, DagSpec] = {}
         self.aside: weakref.WeakValueDictionary[str, CloudFunction] = weakref.WeakValueDictionary()
-        self.followed: dict[str, tuple[str, object]] = {}
+        self.followed: dict[str, Given] = {}
         self.ended = ""
         self.detached: list[LocalRuntime] = []
         self.watchers: list[Callable[[Client], None]] = []
@@ -158,17 +166,20 @@ def announce(made: CloudFunction) -> None:
         _register(client, made)
 
 
-def introduce(made: CloudFunction) -> None:
+def introduce(made: CloudFunction, is_named: bool = False) -> None:
     """`announce` it, but one that has its name, and is not an earlier version of it, steps aside first.
 
     Should that be used again, it is registered under a name of its own. If it is just being called, ``made``
-    steps aside instead: that call may have taken the name already.
+    steps aside instead: that call may have taken the name already. So it does if that is in another thread's
+    DAG, which is not being defined anew. ``is_named``: its name was asked for.
     """
+    if inplace.home and not (is_named or made._imported):  # other executors run the same definition
+        made._rename(f"{made.name}_of_{inplace.executor}")
     with state.lock:
         former = state.known.get(made.name)
-        if former is not None and _are_two(former._packed, made._packed):
+        if former is not None and _are_two(former._packed, made._packed, is_named):
             home, former._home = former._home, None  # calls that begin from now on wait for the lock
-            if former._uses:
+            if former._uses or _is_of_another_thread(former._given_to):
                 former._home = home
                 _step_aside(made)
                 return
@@ -176,16 +187,28 @@ def introduce(made: CloudFunction) -> None:
         announce(made)
 
 
-def _are_two(former: Packed, made: Packed) -> bool:
-    """Whether one definition has made both: classes that are bound, functions of a loop or of a function.
+def _is_of_another_thread(given: Given | None) -> bool:
+    return given is not None and given.dag in state.dags and given.thread is not threading.current_thread()
+
+
+def _are_two(former: Packed, made: Packed, is_named: bool) -> bool:
+    """Whether one definition has made both: classes that are bound, and what a loop or a function makes.
     Or two that have nothing to do with each other, as the ``predict`` of two classes."""
     if former.spec.kind == made.spec.kind == "class":
-        return any(former.init) or any(made.init)
+        return any(former.init) or any(made.init) or (not is_named and _are_twins(former.raw, made.raw))
     if definition_of(made.raw) is definition_of(former.raw):
         return made.raw is not former.raw
     (owner, name), (other_owner, other_name) = _place_of(former.raw), _place_of(made.raw)
     are_installed = by_reference(former.raw) and by_reference(made.raw)
     return name == other_name and (owner != other_owner or are_installed)
+
+
+def _are_twins(former: Any, made: Any) -> bool:
+    """Whether one statement has made two classes. A cell that is run again may inherit the same ``run``."""
+    if former is made or former is None:
+        return False
+    is_telling = "run" in vars(made) or "<locals>" in made.__qualname__
+    return is_telling and definition_of(former.run) is definition_of(made.run)
 
 
 def _place_of(function: object) -> tuple[str, str]:
@@ -231,15 +254,15 @@ def note_given(dag: DagSpec, line: object) -> list[str]:
     """A DAG was defined by this line: those of its functions that replace what another DAG was given.
 
     Only if one cell has defined both, or where there are no cells one line, as in a loop. Else it is meant.
+    The lock is held.
     """
-    occasion, found = cell_now() or line, []
-    with state.lock:
-        for name in (node.function for node in dag.nodes):
-            other, then = state.followed.pop(name, (dag.name, None))
-            if other != dag.name and then == occasion and other in state.dags:
-                found.append(name)
-            if (made := state.known.get(name)) is not None:
-                made._given_to = dag.name, occasion
+    given, found = Given(dag.name, cell_now() or line, threading.current_thread()), []
+    for name in (node.function for node in dag.nodes):
+        other = state.followed.pop(name, given)
+        if other.dag != dag.name and other.occasion == given.occasion and other.dag in state.dags:
+            found.append(name)
+        if (made := state.known.get(name)) is not None:
+            made._given_to = given
     return found
 
 

@@ -10,6 +10,7 @@ import pickle
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import msgspec
 import pytest
@@ -215,6 +216,71 @@ def test_so_are_those_of_one_cell(monkeypatch):
     cb.dag("first", scale.bind(1))
     with pytest.warns(RuntimeWarning, match="earlier DAG was given another 'Scale'"):
         cb.dag("second", scale.bind(2))
+
+
+def times(factor):
+    def multiplied(x):
+        return factor * x
+
+    return multiplied
+
+
+def test_a_dag_keeps_the_function_of_one_thread_while_another_makes_its_own():
+    def dag_of(factor):
+        return cb.dag(f"times{factor}", cb.function(times(factor)))
+
+    with ThreadPoolExecutor(1) as one, ThreadPoolExecutor(1) as other:
+        dags = [pool.submit(dag_of, factor).result() for pool, factor in ((one, 2), (other, 3))]
+    assert [dag(1).get(LIMIT) for dag in dags] == [2, 3]
+    for dag in dags:
+        cb.delete_dag(dag.name)
+    assert cb.function(times(5)).name == "multiplied"
+
+
+@pytest.mark.parametrize("step", ["_define", "_adopt"])
+def test_no_thread_takes_the_name_while_a_client_registers(step, client, monkeypatch):
+    def look():
+        if is_free := runtimes.state.lock.acquire(blocking=False):
+            runtimes.state.lock.release()
+        return is_free
+
+    def watched(*args):
+        free.append(pool.submit(look).result())
+        real(*args)
+
+    free, real = [], getattr(client, step)
+    monkeypatch.setattr(client, step, watched)
+    with ThreadPoolExecutor(1) as pool:
+        client.dag("watched", client.function(times(2)))
+    client.delete_dag("watched")
+    assert set(free) == {False}
+
+
+@pytest.mark.parametrize("inherits", [False, True])
+def test_classes_that_a_function_makes_exist_side_by_side_unless_they_are_given_a_name(inherits):
+    def make(by, **options):
+        class Own:
+            def run(self, x):
+                return by * x
+
+        class Heir(Scale):
+            def __init__(self):
+                super().__init__(by)
+
+        return cb.function(Heir if inherits else Own, **options)
+
+    assert [each(1).get(LIMIT) for each in [make(2), make(3)]] == [2, 3]
+    assert [each(1).get(LIMIT) for each in [make(2, name="named"), make(3, name="named")]] == [3, 3]
+
+
+def test_what_a_cloud_function_makes_does_not_replace_its_namesake_elsewhere():
+    @cb.function
+    def job(factor):
+        return cb.function(times(factor))(1).get()
+
+    double = cb.function(times(2))
+    assert [each.get(LIMIT) for each in job.map(range(40))] == list(range(40))
+    assert double(1).get(LIMIT) == 2
 
 
 def test_an_expression_may_bind_a_class_twice():
