@@ -82,6 +82,20 @@ def _pack_part(client: Caller, part: Part, slot: int | str, packed: Args, call: 
         packed.inline.append(Inline(slot, future._items().item(part.index, partial(_passed_on, client))))
 
 
+def given_by(client: Caller, arg: CloudburstFuture | Part, own_bytes_max: int) -> Value | None:
+    """What a future of ``client``, or a part of one, stands for; None unless its call has given that.
+
+    Only a result of more than ``own_bytes_max`` may be put where many calls share it.
+    """
+    future = arg.future if isinstance(arg, Part) else arg
+    result = future._result if future._client is client else None
+    if result is None or result.failure is not None or result.value is None:
+        return None
+    if isinstance(arg, Part):
+        return future._items().item(arg.index, partial(_passed_on, client))
+    return result.value if result.value.nbytes <= own_bytes_max else _passed_on(client, result.value)
+
+
 def _passed_on(client: Caller, value: Value) -> Value:
     shell = client._shell
     return value if shell.loop.amid() else shell.passed_on(value)

@@ -10,13 +10,12 @@ from collections.abc import Iterator
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from cloudburst_nb.arguments import FILLED_IN, encode_arguments
-from cloudburst_nb.future import CloudburstFuture
+from cloudburst_nb.arguments import FILLED_IN, encode_arguments, given_by
 from cloudburst_nb.reading_ahead import SPAN_MS_MIN
 from cloudburst_nb.reference import CloudburstReference
-from cloudburst_runtime.bundles import BUNDLE_BYTES, ITEM_BYTES_MAX, Element, Holed, Whole, args_of, encoded
+from cloudburst_runtime.bundles import BUNDLE_BYTES, ITEM_BYTES_MAX, Element, Whole, encoded, holed
 from cloudburst_runtime.glossary import Glossary, ItemPickles
-from cloudburst_runtime.messages import Args
+from cloudburst_runtime.messages import Args, Inline, Ref
 from cloudburst_runtime.series import Series
 from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.triage import NUMBERS
@@ -28,7 +27,9 @@ if TYPE_CHECKING:
 
 Arguments = tuple[Any, ...]
 Apart = Args | Arguments
-"""Those of an element that has a call of its own: encoded, unless it takes more to pass on a future."""
+"""Those of an element that has a call of its own: encoded, unless a future among them has no value here."""
+_NO_REFS: list[Ref] = []
+_NO_INLINE: list[Inline] = []
 
 
 class Drawn(NamedTuple):
@@ -86,50 +87,44 @@ class Source:
         series = Series() if self.is_at_hand else None
         whole: Whole
         for row in islice(self._rows, count):
-            holes = None
+            refs, inline, is_large = _NO_REFS, _NO_INLINE, False
             if (nbytes := _size_if_bare(row)) is None and not FILLED_IN.isdisjoint(map(type, row)):
-                if (holed := self._holed(row)) is None:
+                if (parts := self._with_holes(row)) is None:
                     return Drawn(elements, pickles.glossary, row)
-                row, holes, fillings_bytes = holed
-                nbytes, room = _size_if_bare(row), room - fillings_bytes
-            if nbytes is not None:
+                row, refs, inline = parts
+                for given in inline:
+                    is_large |= _is_large(given.value)
+                    room -= given.value.nbytes
+                nbytes = _size_if_bare(row)
+            if nbytes is not None and not is_large:
                 whole = row
-            elif pickled := pickles.of((row, {})):
+            elif not is_large and (pickled := pickles.of((row, {}))):
                 whole, nbytes = pickled, len(pickled)
             else:
                 value = encode_arguments(self._function.name, row, {}, self._client._shell.settled, series)
-                if _is_large(value):
-                    return Drawn(elements, pickles.glossary, args_of(value, holes or {}), row)
+                if is_large or _is_large(value):
+                    return Drawn(elements, pickles.glossary, Args(value, refs, inline), row)
                 whole, nbytes = encoded(value), value.nbytes
-            elements.append(whole if holes is None else {None: whole, **holes})
+            elements.append(holed(whole, refs, inline) if refs or inline else whole)
             room -= nbytes
             if room <= 0 or monotonic() > until:
                 break
         return Drawn(elements, pickles.glossary)
 
-    def _holed(self, row: Arguments) -> tuple[Arguments, Holed, int] | None:
-        """With None for references and futures; what fills these holes; and how large that is.
-
-        None, unless each future is of this client and has given a small value.
-        """
-        own, nbytes = [*row], 0
-        holes: Holed = {}
+    def _with_holes(self, row: Arguments) -> tuple[Arguments, list[Ref], list[Inline]] | None:
+        """With None for references and futures, and what fills these holes; unless a future has no value."""
+        own, refs, inline = [*row], [], []
         for at, arg in enumerate(row):
             if type(arg) is CloudburstReference:
-                own[at], holes[at] = None, (arg.key, arg.copy)
-                nbytes += len(arg.key)
-            elif type(arg) in FILLED_IN:
-                if (value := self._given_by(arg)) is None or _is_large(value):
-                    return None
-                own[at], holes[at] = None, encoded(value)
-                nbytes += value.nbytes
-        return tuple(own), holes, nbytes
-
-    def _given_by(self, future: object) -> Value | None:
-        if type(future) is not CloudburstFuture or future._client is not self._client:
-            return None
-        result = future._result
-        return None if result is None or result.failure is not None else result.value
+                refs.append(Ref(at, arg.key, arg.copy))
+            elif type(arg) not in FILLED_IN:
+                continue
+            elif (value := given_by(self._client, arg, ITEM_BYTES_MAX)) is not None:
+                inline.append(Inline(at, value))
+            else:
+                return None
+            own[at] = None
+        return tuple(own), refs, inline
 
 
 def _is_large(value: Value) -> bool:

@@ -32,7 +32,7 @@ Encoded = list[Any]
 Whole = tuple[Any, ...] | bytes | Encoded
 """The arguments of one call: numbers and texts as they are, else what `Args.value` would be. That is bare
 bytes if it is a pickle that needs nothing but the bundle's `Glossary`."""
-Holed = dict[int | None, Any]
+Holed = dict[Any, Any]
 """Under None, `Whole` arguments with holes; by its place, what fills each: the key of a reference and whether
 it is copied, or a result that is `Encoded`. (An object of a class would be slow to pickle.)"""
 Element = Whole | Holed
@@ -61,39 +61,48 @@ class Returned(NamedTuple):
 
 def bundle_of(elements: list[Element], glossary: Glossary, span_ms: float) -> Args:
     """The arguments of the call that makes these, and is meant to take so long."""
-    refs = [Ref(str(ref.slot), ref.key, ref.copy) for ref in refs_of(elements[0])]
+    refs = [Ref(str(at), *each) for at, each in _holes(elements[0], tuple)]
     return Args(Value(pickle.dumps(((), {ELEMENTS: (elements, glossary, span_ms)}), 5)), refs)
 
 
 def alone(element: Element) -> Args:
     """The arguments of one of them that has no glossary, for a call of its own."""
     if isinstance(element, dict):
-        return args_of(alone(element[None]).value, element)
+        refs = [Ref(at, *each) for at, each in _holes(element, tuple)]
+        inline = [Inline(at, value_of(each)) for at, each in _holes(element, list)]
+        return Args(alone(element[None]).value, refs, inline)
     if isinstance(element, list):
         return Args(value_of(element))
     return Args(Value(element if isinstance(element, bytes) else pickle.dumps((element, {}), 5)))
 
 
-def args_of(value: Value, holed: Holed) -> Args:
-    """The same of arguments that are this value, with these holes."""
-    inline = [Inline(at, value_of(each)) for at, each in _holes(holed) if type(each) is list]
-    return Args(value, refs_of(holed), inline)
-
-
-def refs_of(element: Element) -> list[Ref]:
-    """The references among these arguments.
+def holed(whole: Whole, refs: list[Ref], inline: list[Inline]) -> Holed:
+    """The element that is these `Args`, of which none is large.
 
     Examples
     --------
-    >>> refs_of({None: (1, None), 1: ("weights", True)}), refs_of((1, 2))
-    ([Ref(slot=1, key='weights', copy=True)], [])
+    >>> element = holed((1, None), [Ref(1, "weights")], [])
+    >>> alone(element).refs, keys_in([element, (1, 2)])
+    ([Ref(slot=1, key='weights', copy=True)], {'weights'})
     """
-    holes = _holes(element) if isinstance(element, dict) else ()
-    return [Ref(at, *each) for at, each in holes if type(each) is tuple]
+    element: Holed = {None: whole}
+    for ref in refs:
+        element[ref.slot] = ref.key, ref.copy
+    for given in inline:
+        element[given.slot] = encoded(given.value)
+    return element
 
 
-def _holes(element: Holed) -> list[tuple[int, Any]]:
-    return [(at, each) for at, each in element.items() if at is not None]
+def keys_in(elements: list[Element]) -> set[str]:
+    """Those that their references name."""
+    return {key for element in elements for _, (key, _) in _holes(element, tuple)}
+
+
+def _holes(element: Element, kind: type) -> list[tuple[Any, Any]]:
+    """The places of those that are filled with this kind of thing, and that."""
+    if type(element) is not dict:
+        return []
+    return [(at, each) for at, each in element.items() if at is not None and type(each) is kind]
 
 
 def encoded(value: Value) -> Encoded:

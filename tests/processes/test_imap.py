@@ -20,6 +20,7 @@ from cloudburst_nb.packaging import pack
 from cloudburst_nb.reading_ahead import CALLS_MIN, LENGTH_MAX, SPAN_MS_MAX
 from cloudburst_runtime.bundles import OVERRUN
 from cloudburst_runtime.executor import figures
+from cloudburst_runtime.executor.bundle import READ_AHEAD_BYTES_MAX, READ_AHEAD_MAX
 from tests.processes.watching import eventually
 
 MANY = 3_000
@@ -272,6 +273,27 @@ class TestReferencesAndFutures:
             if len(got) > MANY and len(got) % 10 == 0:
                 cb.put(f"late {len(got)}", len(got))
         assert got == [x if x > MANY and x % 10 == 0 else -1 for x in range(len(refs))]
+
+    def test_keys_are_read_ahead_only_while_their_values_are_small(self):
+        for x in range(150):
+            cb.put(f"value {x}", {"." * READ_AHEAD_BYTES_MAX} if x >= 100 else {""})
+
+        @cb.function
+        def ahead(cloudburst, _, x):
+            return sum(int(key.split()[1]) > x for key in cloudburst._current.met)
+
+        refs = [cb.ref(f"value {x}") for x in range(150)]
+        got = list(ahead.imap([0] * MANY + refs, [0] * MANY + [*range(150)]))[MANY:]
+        assert 1 < max(got) < READ_AHEAD_MAX
+        assert not any(got[100 + READ_AHEAD_MAX :])
+
+    def test_the_parts_of_a_future_go_in_bundles(self):
+        whole = cb.function(lambda: [*range(MANY)], name="whole")()
+        whole.get()
+        negated = cb.function(lambda x: -x, name="negated_part")
+        got, error = until_it_raises(negated.imap(map(whole.part, itertools.count())))
+        assert (got, type(error)) == ([-x for x in range(MANY)], IndexError)
+        assert negated.stats().calls < MANY / 3
 
     def test_a_view_of_the_store_is_said_to_be_one(self):
         cb.put("zeros", np.zeros(10_000))

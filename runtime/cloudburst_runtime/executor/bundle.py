@@ -21,14 +21,14 @@ from cloudburst_runtime.bundles import (
     Element,
     Holed,
     encoded,
-    refs_of,
+    keys_in,
     uncopied,
     value_of,
 )
 from cloudburst_runtime.executor.figures import PYPLOT
 from cloudburst_runtime.glossary import ItemPickles, Load, reader
 from cloudburst_runtime.lattices import AnyLattice
-from cloudburst_runtime.lattices.wrap import reveal
+from cloudburst_runtime.lattices.wrap import private_bytes, reveal
 from cloudburst_runtime.messages import Failure
 from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.triage import NUMBERS
@@ -38,8 +38,9 @@ if TYPE_CHECKING:
     from cloudburst_runtime.executor.sandbox import Sandbox
     from cloudburst_runtime.executor.tasks import Task
 
-READ_AHEAD_MAX = 64
-"""The keys of so many calls are asked of the store at once."""
+READ_AHEAD_MAX, READ_AHEAD_BYTES_MAX = 16, 1 << 18
+"""The keys of so many calls are asked of the store at once, but only while the last ones took less than so
+much: nobody knows how large the next are. As in `ahead`, it begins with one."""
 
 
 class Bundle:
@@ -56,6 +57,7 @@ class Bundle:
         self._awaited: dict[str, Any] = {}
         """What the references of the first call have become."""
         self._asked: set[str] = set()
+        self._width = 1
 
     def run(self, call: Callable[..., Any], leading: list[Any], given: dict[str, Any]) -> tuple[Any, ...]:
         """The fields of what is `Returned`; ``leading``: the user library, if each call gets that."""
@@ -118,13 +120,17 @@ class Bundle:
         return args
 
     def _read(self, key: str) -> AnyLattice | None:
-        keys = [key]
-        if key not in self._asked:
-            coming = self._elements[len(self._results) :][:READ_AHEAD_MAX]
-            self._asked = {ref.key for element in coming for ref in refs_of(element)}
+        is_new, keys = key not in self._asked, [key]
+        if is_new:
+            at = len(self._results)
+            self._asked = keys_in(self._elements[at : at + self._width])
             keys += self._asked - {key}
-        found = self._sandbox.referred(self._task, keys)
-        return None if found is None else found[0]
+        if (found := self._sandbox.referred(self._task, keys)) is None:
+            return None
+        if is_new:
+            are_small = sum(private_bytes(each) for each in found if each is not None) < READ_AHEAD_BYTES_MAX
+            self._width = min(2 * self._width, READ_AHEAD_MAX) if are_small else 1
+        return found[0]
 
     def _keep(self, result: Any) -> bool:
         """Returns whether there is room for more."""
