@@ -1,6 +1,10 @@
 """An executor reads the references of a long queue only so far ahead, and nothing waits for ever for that."""
 
+from collections import Counter
+
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from cloudburst_runtime.effects import Timer
 from cloudburst_runtime.executor.tasks import Suspend
@@ -63,6 +67,57 @@ def test_few_values_are_here_at_a_time_and_all_calls_run_in_order(fit):
     assert bench.asked == [f"k{number}" for number in order]
     assert max(fit - 1, WIDTH) <= most <= max(fit, WIDTH) + WIDTH
     assert not bench.core.waiting.ahead.windows
+
+
+class Lagging(Reading):
+    """Its store answers when it is told to, with values of these sizes; the cache has room for two."""
+
+    def __init__(self, sizes, **config):
+        self.sizes, self.gets, self.asked = sizes, [], []
+        Bench.__init__(self, ahead_min=8 * WIDTH, row_max=1, cache_bytes_max=2 * max(sizes) + 2_000, **config)
+        for number in range(len(sizes)):
+            self.refer(number)
+
+    def take(self, event):
+        effects = Bench.take(self, event)
+        self.gets += [get for _, get in messages(effects, Get)]
+        return effects
+
+    def answer(self):
+        while self.gets:
+            get = self.gets.pop(0)
+            self.asked += get.keys
+            entry = Entry(0, LWW(1, "c1", Value(bytes(self.sizes[int(get.keys[0][1:])]))))
+            self.tell("node", GetReply(get.req, [entry], 1, epoch=1))
+
+    def held_bytes(self):
+        return sum(self.sizes[task.id.number] for task in self.core.runner.queue)
+
+
+@given(st.lists(st.tuples(st.sampled_from([1, SIZE, 30 * SIZE, 200 * SIZE]), st.integers(1, 80)), min_size=1))
+def test_under_a_memory_limit_values_take_only_so_much_however_large_they_turn_out(runs):
+    sizes = [size for size, count in runs[:4] for _ in range(count)]
+    bench, order = Lagging(sizes, ahead_held_bytes_max=100 * SIZE, executor_memory_bytes=1 << 30), []
+    while bench.core.tasks:
+        bench.answer()
+        assert bench.held_bytes() <= 100 * SIZE + (WIDTH + 2) * max(sizes)
+        [task] = bench.core.running
+        assert (task.hits, task.misses) in [(0, 1), (1, 0)]
+        order.append(task.id.number)
+        bench.ran()
+    assert sorted(order) == list(range(len(sizes)))
+    assert max(Counter(bench.asked).values()) <= 3
+    assert order == sorted(order) or len(set(sizes)) > 1
+    assert not bench.core.waiting.ahead.windows
+
+
+def test_one_that_was_put_back_is_not_held_back_from_a_function_that_would_run_it():
+    bench = Lagging([SIZE] * CALLS, ahead_held_bytes_max=SIZE, executor_memory_bytes=1 << 30)
+    bench.answer()
+    assert bench.state(20) == "waiting"
+    bench.tell("c1", Summon("e2", [TaskId("c1", 20, 0, 0)]))
+    bench.answer()
+    assert bench.state(20) == "queued"
 
 
 def test_clients_share_the_room():

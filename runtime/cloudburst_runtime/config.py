@@ -143,10 +143,12 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """More may as long as their steps hand each other no more than this together. And so much may pile up
     before running totals (`client.gates`)."""
     ahead_min: int = 32
-    """So many calls of one client that wait in an executor may have read their references in any case; fewer
-    if each has several."""
+    """So many calls of one client that wait in an executor may have read their references; fewer if each
+    has several."""
     ahead_bytes_max: int = 16 << 20
     """More may as long as these take no more than this together (`executor.ahead`)."""
+    ahead_held_bytes_max: int = 256 << 20
+    """And even the first take no more than this, but for one."""
     riding_bytes_max: int = 2_048
     """Fixed arguments of the later steps of a DAG travel with its triggers, if they are so small together."""
     row_queued_min: int = 4

@@ -301,3 +301,13 @@ def test_functions_that_are_only_registered_do_not_use_it_up(pid):
     before = pid().get(PATIENCE)
     sizes = [cb.function(partial(len, os.urandom(500_000)), name=f"size{number}") for number in range(120)]
     assert (sizes[-1]().get(PATIENCE), pid().get(PATIENCE)) == (500_000, before)
+
+
+@pytest.mark.parametrize("small", [0, 500])
+def test_a_map_over_keys_needs_no_room_for_all_their_values(pid, small):
+    cb.put("small", [0])
+    for index in range(40):
+        cb.put(f"large {index}", {f"{index} {each}" + "." * 50_000 for each in range(40)})
+    length = cb.function(lambda value: time.sleep(0.02 * (len(value) > 1)) or len(value), name="length")
+    refs = [cb.ref("small")] * small + [cb.ref(f"large {index}") for index in range(40)]
+    assert cb.gather(length.map(refs), timeout=PATIENCE) == [1] * small + [40] * 40

@@ -10,6 +10,8 @@ wait behind a full window of each.
 
 Nobody knows how large values are before some have come. So a window begins narrow, and is one wider with each
 answer, as in the slow start of TCP (V. Jacobson, "Congestion avoidance and control", SIGCOMM 1988).
+However wide it is, values that are large after all take only so much: a call whose values come when there is
+no room is *put back*. They may leave the cache then, and have to be fetched again.
 """
 
 from __future__ import annotations
@@ -32,16 +34,15 @@ SHARED_WEIGHT = 1 / 8
 
 
 class _Window:
-    """How many tasks may be ahead, and about how many bytes each has; those that read, that have read and are
-    queued, and that wait for room."""
-
-    __slots__ = ("bytes_each", "queued", "reading", "waiting", "width", "width_min")
+    """How many tasks may be ahead, about how many bytes each has, and how many the last one had; those that
+    read, that have read and are queued, that were put back, and that wait for room behind these."""
 
     def __init__(self, width: int) -> None:
         self.width = self.width_min = width
-        self.bytes_each = 0.0
+        self.bytes_each = self.last_bytes = self.queued_bytes = 0.0
         self.reading: set[TaskId] = set()
-        self.queued: deque[TaskId] = deque()
+        self.queued: deque[tuple[TaskId, float]] = deque()
+        self.put_back: OrderedDict[TaskId, float] = OrderedDict()
         self.waiting: OrderedDict[TaskId, None] = OrderedDict()
 
 
@@ -51,7 +52,7 @@ class ReadAhead:
     Parameters
     ----------
     config
-        For ``ahead_min`` and ``ahead_bytes_max``, and whether the store has a disk.
+        For ``ahead_min``, ``ahead_bytes_max`` and ``ahead_held_bytes_max``, and whether the store has a disk.
     tasks
         The executor's.
 
@@ -64,13 +65,15 @@ class ReadAhead:
     def __init__(self, config: Config, tasks: dict[TaskId, Task]) -> None:
         self._width_min = config.ahead_min
         self._bytes_max = config.within_memory_limit(config.ahead_bytes_max)
+        self._held_bytes_max = config.within_memory_limit(config.ahead_held_bytes_max)
+        self._unwatched_max = config.ahead_min * (NARROWEST_SHARE if config.executor_memory_bytes else 1)
         self._shared_weight = SHARED_WEIGHT if config.state_dir or config.memory_bytes_max else 0.0
         self._tasks = tasks
         self.windows: dict[PeerName, _Window] = {}
 
     def applies(self, task: Task, before: int) -> bool:
         """Whether a task is to have a place in a window before it reads; so many are ``before`` it."""
-        if before * _count_refs(task) < self._width_min and task.id.client not in self.windows:
+        if before * _count_refs(task) < self._unwatched_max and task.id.client not in self.windows:
             return False
         has_begun = task.inputs or task.unused or task.hops
         return not (task.is_let_through or has_begun or task.header.urgent or task.is_sequel)
@@ -81,52 +84,85 @@ class ReadAhead:
         if window is None:
             share = max(NARROWEST_SHARE, 1 / _count_refs(task))
             window = self.windows[client] = _Window(math.ceil(share * self._width_min))
+        if task.id in window.put_back:
+            return False
         if task.id in window.waiting or not self._has_room(window):
             window.waiting[task.id] = None
             return False
         window.reading.add(task.id)
         return True
 
-    def note_read(self, task: Task, found: Iterable[AnyLattice | None] = ()) -> None:
-        """Its read is over, or given up."""
-        task.is_let_through = True
+    def note_read(self, task: Task, found: Iterable[AnyLattice | None] = ()) -> bool:
+        """Its read is over, or given up. Whether it may go on; else it is put back until it is `due`."""
         window = self.windows.get(task.id.client)
-        if window is None or task.id not in window.reading:
-            return
-        window.reading.remove(task.id)
-        nbytes = sum(private_bytes(each) + self._shared_weight * shared_bytes(each) for each in found if each)
-        window.bytes_each += (nbytes - window.bytes_each) / window.width_min
-        fit = min(int(self._bytes_max / max(1.0, window.bytes_each)), WIDTH_MAX)
-        window.width = max(window.width_min, min(window.width + 1, fit // len(self.windows)))
+        if window is not None and task.id in window.reading:
+            window.reading.remove(task.id)
+            nbytes = sum(
+                private_bytes(each) + self._shared_weight * shared_bytes(each) for each in found if each
+            )
+            window.last_bytes = nbytes
+            window.bytes_each += (nbytes - window.bytes_each) / window.width_min
+            fit = min(int(self._bytes_max / max(1.0, window.bytes_each)), WIDTH_MAX)
+            window.width = max(window.width_min, min(window.width + 1, fit // len(self.windows)))
+            if nbytes and self._count_queued(window) and not self._fits(window, nbytes):
+                window.put_back[task.id] = nbytes
+                task.hits = task.misses = 0  # what it finds when it goes on is to count
+                return False
+        task.is_let_through = True
+        return True
 
     def note_queued(self, task: Task) -> None:
-        """One that has read ahead counts again, until it leaves the queue."""
+        """One that has read ahead counts again, until it leaves the queue. Mostly it was the last to read."""
         if (window := self.windows.get(task.id.client)) is not None:
-            window.queued.append(task.id)
+            window.queued.append((task.id, window.last_bytes))
+            window.queued_bytes += window.last_bytes
 
     def let_pass(self, task: Task) -> bool:
         """If a task waits here, it does so no more; whether it did."""
         window = self.windows.get(task.id.client)
-        if window is None or window.waiting.pop(task.id, False) is False:
+        if window is None or not (task.id in window.waiting or task.id in window.put_back):
             return False
+        window.waiting.pop(task.id, None)
+        window.put_back.pop(task.id, None)
         task.is_let_through = True
         return True
 
     def due(self) -> Iterator[Task]:
         """The tasks that there is room for now; each is to be moved on before the next one is drawn."""
         for client, window in list(self.windows.items()):
-            while self._has_room(window) and window.waiting:
+            if window.put_back:
+                yield from self._due_again(window)
+            while self._has_room(window) and window.waiting and not window.put_back:
                 if (task := self._tasks.get(window.waiting.popitem(last=False)[0])) is not None:
                     yield task
             if not (window.waiting or window.reading or window.queued):
                 del self.windows[client]
 
+    def _due_again(self, window: _Window) -> Iterator[Task]:
+        """Of those that were put back it is known how much room they need."""
+        while window.put_back:
+            window.last_bytes = next(iter(window.put_back.values()))
+            if not self._has_room(window):
+                return
+            if (task := self._tasks.get(window.put_back.popitem(last=False)[0])) is not None:
+                yield task
+                if task.state == "queued" and not task.is_let_through:  # the cache still had its values
+                    self.note_queued(task)
+
     def _has_room(self, window: _Window) -> bool:
+        count = len(window.reading) + self._count_queued(window)
+        is_light = not count or self._fits(window, (len(window.reading) + 1) * window.last_bytes)
+        return is_light and count < window.width
+
+    def _fits(self, window: _Window, nbytes: float) -> bool:
+        return (window.queued_bytes + nbytes) * len(self.windows) <= self._held_bytes_max
+
+    def _count_queued(self, window: _Window) -> int:
         """Tasks leave the queue in many ways, and mostly in their order: so only the first is looked at."""
         queued, tasks = window.queued, self._tasks
-        while queued and ((task := tasks.get(queued[0])) is None or task.state != "queued"):
-            queued.popleft()
-        return len(window.reading) + len(queued) < window.width
+        while queued and ((task := tasks.get(queued[0][0])) is None or task.state != "queued"):
+            window.queued_bytes -= queued.popleft()[1]
+        return len(queued)
 
 
 def _count_refs(task: Task) -> int:

@@ -220,7 +220,8 @@ class Waiting:
 
         def fetched(found: list[AnyLattice | None], later: Millis) -> Effects:
             del self._readers[task.id]
-            self.ahead.note_read(task, found)
+            if not self.ahead.note_read(task, found):
+                self._behind[referred].popleft()
             return self._go_on(referred, later) + self.read_on(later)
 
         return self._operations.fetch(task, list(referred[1]), fetched, now)
