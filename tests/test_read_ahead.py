@@ -7,11 +7,25 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.effects import Timer
+from cloudburst_runtime.executor.ahead import SMALL_BYTES_MAX
+from cloudburst_runtime.executor.fetches import KEYS_MAX
 from cloudburst_runtime.executor.tasks import Suspend
 from cloudburst_runtime.executor.waiting import AHEAD_TIMER
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.lattices import LWW
-from cloudburst_runtime.messages import Args, Call, Cancel, Entry, Get, GetReply, Header, Ref, Summon
+from cloudburst_runtime.messages import (
+    Args,
+    Call,
+    Cancel,
+    Entry,
+    Failed,
+    Failure,
+    Get,
+    GetReply,
+    Header,
+    Ref,
+    Summon,
+)
 from cloudburst_runtime.values import Value, encode
 from tests.executor_bench import SINGLE, Bench, messages, shed
 
@@ -28,13 +42,12 @@ class Reading(Bench):
     def take(self, event):
         effects = super().take(event)
         for _, get in messages(effects, Get):
-            [key] = get.keys
-            if not key.startswith("absent"):
-                self.asked.append(key)
+            there = [key for key in get.keys if not key.startswith("absent")]
+            if there == get.keys or not get.wait:
+                self.asked += there
                 entry = Entry(0, LWW(1, "c1", Value(bytes(SIZE))))
-                self.tell("node", GetReply(get.req, [entry], 1, epoch=1))
-            elif not get.wait:
-                self.tell("node", GetReply(get.req, [None], 1, epoch=1))
+                entries = [entry if key in there else None for key in get.keys]
+                self.tell("node", GetReply(get.req, entries, 1, epoch=1))
         return effects
 
     def refer(self, number, key="", client="c1", **header):
@@ -70,11 +83,11 @@ def test_few_values_are_here_at_a_time_and_all_calls_run_in_order(fit):
 
 
 class Lagging(Reading):
-    """Its store answers when it is told to, with values of these sizes; the cache has room for two."""
+    """Its store answers when it is told to, with values of these sizes."""
 
     def __init__(self, sizes, **config):
-        self.sizes, self.gets, self.asked = sizes, [], []
-        Bench.__init__(self, ahead_min=8 * WIDTH, row_max=1, cache_bytes_max=2 * max(sizes) + 2_000, **config)
+        self.sizes, self.gets, self.asked, self.widths = sizes, [], [], []
+        Bench.__init__(self, ahead_min=8 * WIDTH, row_max=1, **config)
         for number in range(len(sizes)):
             self.refer(number)
 
@@ -85,19 +98,47 @@ class Lagging(Reading):
 
     def answer(self):
         while self.gets:
-            get = self.gets.pop(0)
-            self.asked += get.keys
-            entry = Entry(0, LWW(1, "c1", Value(bytes(self.sizes[int(get.keys[0][1:])]))))
-            self.tell("node", GetReply(get.req, [entry], 1, epoch=1))
+            self.answer_one()
+
+    def answer_one(self):
+        get = self.gets.pop(0)
+        self.asked += get.keys
+        self.widths.append(len(get.keys))
+        entries = [Entry(0, LWW(1, "c1", Value(bytes(self.sizes[int(key[1:])])))) for key in get.keys]
+        self.tell("node", GetReply(get.req, entries, 1, epoch=1))
+
+    def until_shared(self):
+        """The numbers of the calls that the next fetch is for, once that is for several."""
+        while len(self.gets[0].keys) < 2:
+            self.answer_one()
+        return [int(key[1:]) for key in self.gets[0].keys]
+
+    def run_all(self):
+        order = []
+        while self.answer() or self.core.running:
+            [task] = self.core.running
+            assert (task.hits, task.misses) == (0, 1)
+            order.append(task.id.number)
+            self.ran()
+        assert self.core.tasks == self.core.waiting.fetches.under_way == self.core.operations.pending == {}
+        return order
 
     def held_bytes(self):
         return sum(self.sizes[task.id.number] for task in self.core.runner.queue)
 
 
+def limited(sizes, held_bytes):
+    """Its cache has room for two values."""
+    room = 2 * max(sizes) + 2_000
+    return Lagging(
+        sizes, ahead_held_bytes_max=held_bytes, cache_bytes_max=room, executor_memory_bytes=1 << 30
+    )
+
+
 @given(st.lists(st.tuples(st.sampled_from([1, SIZE, 30 * SIZE, 200 * SIZE]), st.integers(1, 80)), min_size=1))
 def test_under_a_memory_limit_values_take_only_so_much_however_large_they_turn_out(runs):
     sizes = [size for size, count in runs[:4] for _ in range(count)]
-    bench, order = Lagging(sizes, ahead_held_bytes_max=100 * SIZE, executor_memory_bytes=1 << 30), []
+    bench, order = limited(sizes, 100 * SIZE), []
     while bench.core.tasks:
         bench.answer()
         assert bench.held_bytes() <= 100 * SIZE + (WIDTH + 2) * max(sizes)
@@ -112,12 +153,45 @@ def test_under_a_memory_limit_values_take_only_so_much_however_large_they_turn_o
 
 
 def test_one_that_was_put_back_is_not_held_back_from_a_function_that_would_run_it():
-    bench = Lagging([SIZE] * CALLS, ahead_held_bytes_max=SIZE, executor_memory_bytes=1 << 30)
+    bench = limited([SIZE] * CALLS, SIZE)
     bench.answer()
     assert bench.state(20) == "waiting"
     bench.tell("c1", Summon("e2", [TaskId("c1", 20, 0, 0)]))
     bench.answer()
     assert bench.state(20) == "queued"
+
+
+def test_calls_with_small_values_share_their_fetches_and_run_in_order():
+    bench = Lagging([SIZE] * 10 * CALLS)
+    assert bench.run_all() == list(range(10 * CALLS))
+    assert max(bench.widths) <= KEYS_MAX
+    assert len(bench.widths) < 2 * CALLS
+
+
+def test_not_with_large_ones_nor_under_a_memory_limit():
+    for bench in (
+        Lagging([SMALL_BYTES_MAX] * 3 * CALLS),
+        Lagging([1] * 3 * CALLS, executor_memory_bytes=1 << 30),
+    ):
+        bench.run_all()
+        assert set(bench.widths) == {1}
+
+
+@pytest.mark.parametrize("count", [1, None], ids=["the first", "all"])
+def test_a_shared_fetch_goes_on_for_those_that_are_not_cancelled(count):
+    bench = Lagging([SIZE] * 3 * CALLS)
+    cancelled = bench.until_shared()[:count]
+    for number in cancelled:
+        bench.tell("c1", Cancel("c1", number, 0))
+    assert bench.run_all() == [number for number in range(3 * CALLS) if number not in cancelled]
+
+
+def test_if_it_fails_each_reads_for_itself():
+    bench = Lagging([SIZE] * 3 * CALLS)
+    numbers = bench.until_shared()
+    bench.tell("node", Failed(bench.gets.pop(0).req, Failure("StorageCorrupt", "one of them is damaged")))
+    assert [get.keys for get in bench.gets if get.wait] == [[f"k{number}"] for number in numbers]
+    assert sorted(bench.run_all()) == list(range(3 * CALLS))
 
 
 def test_clients_share_the_room():

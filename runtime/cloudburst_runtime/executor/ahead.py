@@ -12,6 +12,10 @@ Nobody knows how large values are before some have come. So a window begins narr
 answer, as in the slow start of TCP (V. Jacobson, "Congestion avoidance and control", SIGCOMM 1988).
 However wide it is, values that are large after all take only so much: a call whose values come when there is
 no room is *put back*. They may leave the cache then, and have to be fetched again.
+
+While values are small, calls share their `fetches`. So a call that comes while one is under way waits for its
+answer, and goes with all that have come by then (J. Nagle, "Congestion control in IP/TCP internetworks",
+RFC 896, 1984).
 """
 
 from __future__ import annotations
@@ -29,6 +33,11 @@ from cloudburst_runtime.lattices.wrap import private_bytes, shared_bytes
 WIDTH_MAX = 2_048
 NARROWEST_SHARE = 1 / 8
 """Of ``ahead_min``: so many may be ahead however many references each has, for others to steal."""
+SMALL_BYTES_MAX = 4_096
+"""Calls with larger values gain little by sharing a fetch; and under a memory limit the next may be huge."""
+ROOM_MIN = 16
+"""While some read, those that are to share a fetch wait until there is room for so many. Else each answer
+would let one go (D. Clark, "Window and acknowledgement strategy in TCP", RFC 813, 1982)."""
 SHARED_WEIGHT = 1 / 8
 """What a byte in shared memory counts, if the store may have had to load it: nobody has a copy of that."""
 
@@ -40,6 +49,7 @@ class _Window:
     def __init__(self, width: int) -> None:
         self.width = self.width_min = width
         self.bytes_each = self.last_bytes = self.queued_bytes = 0.0
+        self.is_small = False
         self.reading: set[TaskId] = set()
         self.queued: deque[tuple[TaskId, float]] = deque()
         self.put_back: OrderedDict[TaskId, float] = OrderedDict()
@@ -67,6 +77,7 @@ class ReadAhead:
         self._bytes_max = config.within_memory_limit(config.ahead_bytes_max)
         self._held_bytes_max = config.within_memory_limit(config.ahead_held_bytes_max)
         self._unwatched_max = config.ahead_min * (NARROWEST_SHARE if config.executor_memory_bytes else 1)
+        self._small_bytes_max = 0 if config.executor_memory_bytes else SMALL_BYTES_MAX
         self._shared_weight = SHARED_WEIGHT if config.state_dir or config.memory_bytes_max else 0.0
         self._tasks = tasks
         self.windows: dict[PeerName, _Window] = {}
@@ -78,7 +89,7 @@ class ReadAhead:
         has_begun = task.inputs or task.unused or task.hops
         return not (task.is_let_through or has_begun or task.header.urgent or task.is_sequel)
 
-    def admit(self, task: Task) -> bool:
+    def admit(self, task: Task, is_due: bool) -> bool:
         """Whether it may read now, and counts until `note_read`; else it waits until it is `due`."""
         window = self.windows.get(client := task.id.client)
         if window is None:
@@ -86,11 +97,16 @@ class ReadAhead:
             window = self.windows[client] = _Window(math.ceil(share * self._width_min))
         if task.id in window.put_back:
             return False
-        if task.id in window.waiting or not self._has_room(window):
+        waits_for_company = window.is_small and window.reading and not is_due
+        if task.id in window.waiting or waits_for_company or not self._has_room(window):
             window.waiting[task.id] = None
             return False
         window.reading.add(task.id)
         return True
+
+    def may_share(self, task: Task) -> bool:
+        """Whether one that was admitted may read together with others."""
+        return self.windows[task.id.client].is_small
 
     def note_read(self, task: Task, found: Iterable[AnyLattice | None] = ()) -> bool:
         """Its read is over, or given up. Whether it may go on; else it is put back until it is `due`."""
@@ -102,6 +118,7 @@ class ReadAhead:
             )
             window.last_bytes = nbytes
             window.bytes_each += (nbytes - window.bytes_each) / window.width_min
+            window.is_small = max(nbytes, window.bytes_each) < self._small_bytes_max
             fit = min(int(self._bytes_max / max(1.0, window.bytes_each)), WIDTH_MAX)
             window.width = max(window.width_min, min(window.width + 1, fit // len(self.windows)))
             if nbytes and self._count_queued(window) and not self._fits(window, nbytes):
@@ -132,6 +149,8 @@ class ReadAhead:
         for client, window in list(self.windows.items()):
             if window.put_back:
                 yield from self._due_again(window)
+            if window.is_small and window.reading and window.width - self._count(window) < ROOM_MIN:
+                continue
             while self._has_room(window) and window.waiting and not window.put_back:
                 if (task := self._tasks.get(window.waiting.popitem(last=False)[0])) is not None:
                     yield task
@@ -150,12 +169,15 @@ class ReadAhead:
                     self.note_queued(task)
 
     def _has_room(self, window: _Window) -> bool:
-        count = len(window.reading) + self._count_queued(window)
+        count = self._count(window)
         is_light = not count or self._fits(window, (len(window.reading) + 1) * window.last_bytes)
         return is_light and count < window.width
 
     def _fits(self, window: _Window, nbytes: float) -> bool:
         return (window.queued_bytes + nbytes) * len(self.windows) <= self._held_bytes_max
+
+    def _count(self, window: _Window) -> int:
+        return len(window.reading) + self._count_queued(window)
 
     def _count_queued(self, window: _Window) -> int:
         """Tasks leave the queue in many ways, and mostly in their order: so only the first is looked at."""

@@ -145,28 +145,6 @@ class Operations:
             return self.snapshots.read(task, op, keys, wait, now)
         return self.pass_on(self.cache.read(op, keys, floor, now, wait), now)
 
-    def fetch(
-        self,
-        task: Task,
-        keys: list[str],
-        answered: Callable[[list[AnyLattice | None], Millis], Effects],
-        now: Millis,
-    ) -> Effects:
-        """Have the cache hold keys that a task is about to `read`, or that they are absent; it sees nothing.
-
-        While that is under way, ``task.reading`` is its number.
-        """
-
-        def fetched(result: Any, later: Millis) -> Effects:
-            held = sum(self.cache.peek(key, floor) is not None for key in missing)  # and would count as hits
-            task.reading, task.hits, task.misses = 0, task.hits - held, task.misses + held
-            return answered([] if isinstance(result, Failure) else [entry.lattice for entry in result], later)
-
-        op = task.reading = self.begin(fetched)
-        floor = self.levels.floor(task)
-        missing = [key for key in keys if self.cache.peek(key, floor) is None]
-        return self.pass_on(self.cache.read(op, keys, floor, now), now)
-
     def cancel(self, op: int) -> Effects:
         """Nobody waits for this operation any more."""
         if self.pending.pop(op, None) is None:

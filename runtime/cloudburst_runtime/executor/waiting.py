@@ -18,6 +18,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.ahead import ReadAhead
 from cloudburst_runtime.executor.catalog import Catalog, FunctionKey
+from cloudburst_runtime.executor.fetches import Fetches
 from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.runner import Runner
@@ -85,6 +86,7 @@ class Waiting:
         self._operations = operations
         self._ready, self._queue = runner.add, runner.queue
         self.ahead = ReadAhead(config, tasks)
+        self.fetches = Fetches(operations, self._fetched, self.read_on)
         self._reads_on = self._ahead_armed = False
         self._fail = fail
         self._armed = False
@@ -176,7 +178,7 @@ class Waiting:
             return self._ask_later(now)
         if not self.ahead.applies(task, self._queue.count + len(self._readers)):
             return self._read_first(task, referred, resolved, now)
-        effects = self._read_ahead(task, referred, now) if self.ahead.admit(task) else []
+        effects = self._read_ahead(task, referred, now) if self.ahead.admit(task, self._reads_on) else []
         return effects + self._ask_later(now) + self._look_later(now)
 
     def _read_first(
@@ -207,7 +209,7 @@ class Waiting:
 
     def leave(self, task: Task, now: Millis) -> Effects:
         """A task that reads its references is not wanted any more."""
-        effects = self._operations.cancel(task.reading)
+        effects = self.fetches.leave(task)
         self.ahead.note_read(task)
         referred = self._readers.pop(task.id, None)
         return effects if referred is None else effects + self._go_on(referred, now)
@@ -217,21 +219,27 @@ class Waiting:
     def _read_ahead(self, task: Task, referred: Referred, now: Millis) -> Effects:
         """Fetch what a task refers to, without waiting for keys; then it is the first to go on."""
         self._behind[referred], self._readers[task.id] = deque([task.id]), referred
+        has_company = self._reads_on and self.ahead.may_share(task)
+        return self.fetches.add(task, referred[1], now, is_last=not has_company)
 
-        def fetched(found: list[AnyLattice | None], later: Millis) -> Effects:
-            del self._readers[task.id]
-            if not self.ahead.note_read(task, found):
-                self._behind[referred].popleft()
-            return self._go_on(referred, later) + self.read_on(later)
-
-        return self._operations.fetch(task, list(referred[1]), fetched, now)
+    def _fetched(self, task: Task, found: list[AnyLattice | None], now: Millis) -> Effects:
+        referred = self._readers.pop(task.id)
+        if not self.ahead.note_read(task, found):
+            self._behind[referred].popleft()
+        return self._go_on(referred, now)
 
     def read_on(self, now: Millis) -> Effects:
         """Let the tasks go on that there is room for ahead; not amid that, for a read may end at once."""
         if self._reads_on:
             return []
         self._reads_on = True
-        effects = [effect for task in self.ahead.due() for effect in self.advance(task, now)]
+        effects: Effects = []
+        while True:
+            for task in self.ahead.due():
+                effects += self.advance(task, now)
+            if self.fetches.unsent is None:
+                break
+            effects += self.fetches.send(now)
         self._reads_on = False
         return effects
 

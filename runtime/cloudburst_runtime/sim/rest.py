@@ -124,6 +124,7 @@ def _executor(executor: ExecutorProcess) -> dict[str, object]:
     return {
         "tasks": list(core.tasks),
         "windows": core.waiting.ahead.windows,
+        "fetches": core.waiting.fetches.under_way,
         "operations": list(core.operations.pending),
         "versions": list(core.operations.snapshots.kept),
         "store requests": core.cache.outstanding,
