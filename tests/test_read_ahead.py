@@ -1,7 +1,5 @@
 """An executor reads the references of a long queue only so far ahead, and nothing waits for ever for that."""
 
-from collections import Counter
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -9,7 +7,7 @@ from hypothesis import strategies as st
 from cloudburst_runtime.effects import Timer
 from cloudburst_runtime.executor.ahead import SMALL_BYTES_MAX
 from cloudburst_runtime.executor.fetches import KEYS_MAX
-from cloudburst_runtime.executor.tasks import Suspend
+from cloudburst_runtime.executor.tasks import LET_GO, Suspend
 from cloudburst_runtime.executor.waiting import AHEAD_TIMER
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.lattices import LWW
@@ -36,7 +34,7 @@ class Reading(Bench):
     """With a store that answers at once; it has all keys but those that begin with "absent"."""
 
     def __init__(self, fit=0):
-        self.asked = []
+        self.asked, self.awaited = [], []
         super().__init__(ahead_min=WIDTH, ahead_bytes_max=fit * SIZE, row_max=1)
 
     def take(self, event):
@@ -48,6 +46,8 @@ class Reading(Bench):
                 entry = Entry(0, LWW(1, "c1", Value(bytes(SIZE))))
                 entries = [entry if key in there else None for key in get.keys]
                 self.tell("node", GetReply(get.req, entries, 1, epoch=1))
+            else:
+                self.awaited.append(get.keys)
         return effects
 
     def refer(self, number, key="", client="c1", **header):
@@ -85,11 +85,11 @@ def test_few_values_are_here_at_a_time_and_all_calls_run_in_order(fit):
 class Lagging(Reading):
     """Its store answers when it is told to, with values of these sizes."""
 
-    def __init__(self, sizes, **config):
+    def __init__(self, sizes, rounds=1, urgent=False, **config):
         self.sizes, self.gets, self.asked, self.widths = sizes, [], [], []
         Bench.__init__(self, ahead_min=8 * WIDTH, row_max=1, **config)
-        for number in range(len(sizes)):
-            self.refer(number)
+        for number in range(rounds * len(sizes)):
+            self.refer(number, f"k{number % len(sizes)}", urgent=urgent)
 
     def take(self, event):
         effects = Bench.take(self, event)
@@ -124,41 +124,57 @@ class Lagging(Reading):
         return order
 
     def held_bytes(self):
-        return sum(self.sizes[task.id.number] for task in self.core.runner.queue)
+        held = {id(each): each for task in self.core.runner.queue for each in task.resolved.values()}
+        return sum(each.value.nbytes for each in held.values())
 
 
-def limited(sizes, held_bytes):
+HELD = 100 * SIZE
+
+
+def limited(sizes, **options):
     """Its cache has room for two values."""
-    room = 2 * max(sizes) + 2_000
-    return Lagging(
-        sizes, ahead_held_bytes_max=held_bytes, cache_bytes_max=room, executor_memory_bytes=1 << 30
-    )
+    config = {"cache_bytes_max": 2 * max(sizes) + 2_000, "executor_memory_bytes": 1 << 30}
+    return Lagging(sizes, held_bytes_max=HELD, **options, **config)
 
 
-@given(st.lists(st.tuples(st.sampled_from([1, SIZE, 30 * SIZE, 200 * SIZE]), st.integers(1, 80)), min_size=1))
-def test_under_a_memory_limit_values_take_only_so_much_however_large_they_turn_out(runs):
-    sizes = [size for size, count in runs[:4] for _ in range(count)]
-    bench, order = limited(sizes, 100 * SIZE), []
+RUNS = st.tuples(st.sampled_from([1, 2 * SIZE, 30 * SIZE, 200 * SIZE]), st.integers(1, 80))
+
+
+@given(st.lists(RUNS, min_size=1, max_size=3), st.integers(1, 3), st.booleans())
+def test_queued_calls_hold_only_so_much_however_large_values_turn_out(runs, rounds, urgent):
+    sizes = [size for size, count in runs for _ in range(count)]
+    bench, order = limited(sizes, rounds=rounds, urgent=urgent), []
     while bench.core.tasks:
         bench.answer()
-        assert bench.held_bytes() <= 100 * SIZE + (WIDTH + 2) * max(sizes)
-        [task] = bench.core.running
-        assert (task.hits, task.misses) in [(0, 1), (1, 0)]
-        order.append(task.id.number)
+        assert bench.held_bytes() <= HELD + 2 * max(sizes) + len(sizes)
+        order += [task.id.number for task in bench.core.running]
         bench.ran()
-    assert sorted(order) == list(range(len(sizes)))
-    assert max(Counter(bench.asked).values()) <= 3
-    assert order == sorted(order) or len(set(sizes)) > 1
+    assert (order if rounds == 1 else sorted(order)) == list(range(rounds * len(sizes)))
     assert not bench.core.waiting.ahead.windows
 
 
-def test_one_that_was_put_back_is_not_held_back_from_a_function_that_would_run_it():
-    bench = limited([SIZE] * CALLS, SIZE)
+@pytest.mark.parametrize("size", [2 * SIZE, 30 * SIZE])
+def test_under_a_memory_limit_a_map_over_like_values_fetches_no_more_than_it_can_hold(size):
+    bench, let_go = limited([size] * CALLS), 0
+    while bench.answer() or bench.core.running:
+        let_go += bench.core.running[0].resolved is LET_GO
+        bench.ran()
+    assert let_go <= 2
+
+
+def test_a_value_that_all_get_counts_once():
+    bench = limited([HELD // 2], rounds=CALLS)
     bench.answer()
-    assert bench.state(20) == "waiting"
-    bench.tell("c1", Summon("e2", [TaskId("c1", 20, 0, 0)]))
-    bench.answer()
-    assert bench.state(20) == "queued"
+    assert [bool(task.resolved) for task in bench.core.runner.queue] == [True] * (CALLS - 1)
+
+
+def test_calls_that_lack_one_of_their_keys_wait_for_that_alone():
+    bench = Reading()
+    for number in range(CALLS):
+        refs = [Ref(0, f"k{number}"), Ref(1, "absent")]
+        bench.call(number, args=Args(encode(((None, None), {})), refs))
+    assert [keys for keys in bench.awaited if keys == ["absent"]] == [["absent"]]
+    assert len(bench.awaited) <= WIDTH + 1
 
 
 def test_calls_with_small_values_share_their_fetches_and_run_in_order():

@@ -147,8 +147,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     has several."""
     ahead_bytes_max: int = 16 << 20
     """More may as long as these take no more than this together (`executor.ahead`)."""
-    ahead_held_bytes_max: int = 256 << 20
-    """And even the first take no more than this, but for one."""
+    held_bytes_max: int = 256 << 20
+    """Those of all calls that wait in an executor take no more than this (`executor.holdings`)."""
     riding_bytes_max: int = 2_048
     """Fixed arguments of the later steps of a DAG travel with its triggers, if they are so small together."""
     row_queued_min: int = 4

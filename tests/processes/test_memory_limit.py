@@ -15,7 +15,7 @@ import numpy as np
 import pytest
 
 import cloudburst_nb as cb
-from cloudburst_nb.errors import ExecutorLost
+from cloudburst_nb.errors import ExecutorLost, KeyNotFound
 from cloudburst_runtime import messages
 from cloudburst_runtime.shell import shortage
 from cloudburst_runtime.shell.executor import ExecutorProcess
@@ -303,11 +303,43 @@ def test_functions_that_are_only_registered_do_not_use_it_up(pid):
     assert (sizes[-1]().get(PATIENCE), pid().get(PATIENCE)) == (500_000, before)
 
 
-@pytest.mark.parametrize("small", [0, 500])
-def test_a_map_over_keys_needs_no_room_for_all_their_values(pid, small):
-    cb.put("small", [0])
-    for index in range(40):
-        cb.put(f"large {index}", {f"{index} {each}" + "." * 50_000 for each in range(40)})
-    length = cb.function(lambda value: time.sleep(0.02 * (len(value) > 1)) or len(value), name="length")
-    refs = [cb.ref("small")] * small + [cb.ref(f"large {index}") for index in range(40)]
-    assert cb.gather(length.map(refs), timeout=PATIENCE) == [1] * small + [40] * 40
+class TestCallsOverKeys:
+    """They need no room for all their values: here forty sets of 2 MB, each for a call that takes a while."""
+
+    @pytest.fixture
+    def refs(self, pid):
+        for index in range(40):
+            cb.put(f"large {index}", {f"{index} {each}" + "." * 50_000 for each in range(40)})
+        return [cb.ref(f"large {index}") for index in range(40)]
+
+    @pytest.fixture
+    def length(self, pid):
+        return cb.function(lambda value, *_: time.sleep(0.02 * (len(value) > 1)) or len(value), name="length")
+
+    def test_in_a_map_also_after_small_ones_and_twice_over(self, refs, length):
+        cb.put("small", [0])
+        futures = length.map([cb.ref("small")] * 500 + refs + refs)
+        assert cb.gather(futures, timeout=PATIENCE) == [1] * 500 + [40] * 80
+
+    def test_in_a_later_function_of_a_dag_and_beside_a_key_that_comes_late(self, pid, refs, length):
+        dag = cb.dag("later", pid >> length)
+        futures = [dag(length=[ref, cb.ref("late")]) for ref in refs]
+        pid().get(PATIENCE)
+        cb.put("late", 1)
+        assert cb.gather(futures, timeout=PATIENCE) == [40] * 40
+
+    def test_one_whose_key_is_deleted_after_it_has_let_go_says_so(self, refs, length):
+        @cb.function
+        def deletes(cloudburst):
+            cloudburst.put("runs", True)
+            while sum(task.state == "queued" for task in list(cloudburst._core.tasks.values())) < 40:
+                cloudburst.recv(timeout=0.01)
+            cloudburst.delete("large 39")
+
+        length([0]).get(PATIENCE)
+        deletes()
+        eventually(lambda: cb.get("runs", False))
+        *others, last = [length(ref, urgent=True) for ref in refs]
+        with pytest.raises(KeyNotFound, match="'large 39' was deleted while a call"):
+            last.get(PATIENCE)
+        assert cb.gather(others, timeout=PATIENCE) == [40] * 39

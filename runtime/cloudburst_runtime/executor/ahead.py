@@ -10,8 +10,7 @@ wait behind a full window of each.
 
 Nobody knows how large values are before some have come. So a window begins narrow, and is one wider with each
 answer, as in the slow start of TCP (V. Jacobson, "Congestion avoidance and control", SIGCOMM 1988).
-However wide it is, values that are large after all take only so much: a call whose values come when there is
-no room is *put back*. They may leave the cache then, and have to be fetched again.
+However wide it is, no more is fetched than `holdings` have room for, if it is as large as the last.
 
 While values are small, calls share their `fetches`. So a call that comes while one is under way waits for its
 answer, and goes with all that have come by then (J. Nagle, "Congestion control in IP/TCP internetworks",
@@ -25,6 +24,7 @@ from collections import OrderedDict, deque
 from collections.abc import Iterable, Iterator
 
 from cloudburst_runtime.config import Config
+from cloudburst_runtime.executor.holdings import Holdings
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import PeerName, TaskId
 from cloudburst_runtime.lattices import AnyLattice
@@ -44,15 +44,14 @@ SHARED_WEIGHT = 1 / 8
 
 class _Window:
     """How many tasks may be ahead, about how many bytes each has, and how many the last one had; those that
-    read, that have read and are queued, that were put back, and that wait for room behind these."""
+    read, that have read and are queued, and that wait for room."""
 
-    def __init__(self, width: int) -> None:
+    def __init__(self, width: int, last_bytes: float) -> None:
         self.width = self.width_min = width
-        self.bytes_each = self.last_bytes = self.queued_bytes = 0.0
+        self.bytes_each, self.last_bytes = 0.0, last_bytes
         self.is_small = False
         self.reading: set[TaskId] = set()
-        self.queued: deque[tuple[TaskId, float]] = deque()
-        self.put_back: OrderedDict[TaskId, float] = OrderedDict()
+        self.queued: deque[TaskId] = deque()
         self.waiting: OrderedDict[TaskId, None] = OrderedDict()
 
 
@@ -62,8 +61,8 @@ class ReadAhead:
     Parameters
     ----------
     config
-        For ``ahead_min``, ``ahead_bytes_max`` and ``ahead_held_bytes_max``, and whether the store has a disk.
-    tasks
+        For ``ahead_min`` and ``ahead_bytes_max``, whether the store has a disk, and the executor a limit.
+    tasks, holdings
         The executor's.
 
     Attributes
@@ -72,14 +71,13 @@ class ReadAhead:
         By client; one lasts while it has tasks.
     """
 
-    def __init__(self, config: Config, tasks: dict[TaskId, Task]) -> None:
+    def __init__(self, config: Config, tasks: dict[TaskId, Task], holdings: Holdings) -> None:
         self._width_min = config.ahead_min
         self._bytes_max = config.within_memory_limit(config.ahead_bytes_max)
-        self._held_bytes_max = config.within_memory_limit(config.ahead_held_bytes_max)
-        self._unwatched_max = config.ahead_min * (NARROWEST_SHARE if config.executor_memory_bytes else 1)
-        self._small_bytes_max = 0 if config.executor_memory_bytes else SMALL_BYTES_MAX
+        self._is_limited = bool(config.executor_memory_bytes)
+        self._unwatched_max = config.ahead_min * (NARROWEST_SHARE if self._is_limited else 1)
         self._shared_weight = SHARED_WEIGHT if config.state_dir or config.memory_bytes_max else 0.0
-        self._tasks = tasks
+        self._tasks, self._holdings = tasks, holdings
         self.windows: dict[PeerName, _Window] = {}
 
     def applies(self, task: Task, before: int) -> bool:
@@ -94,9 +92,8 @@ class ReadAhead:
         window = self.windows.get(client := task.id.client)
         if window is None:
             share = max(NARROWEST_SHARE, 1 / _count_refs(task))
-            window = self.windows[client] = _Window(math.ceil(share * self._width_min))
-        if task.id in window.put_back:
-            return False
+            guessed_bytes = math.inf if self._is_limited else 0.0
+            window = self.windows[client] = _Window(math.ceil(share * self._width_min), guessed_bytes)
         waits_for_company = window.is_small and window.reading and not is_due
         if task.id in window.waiting or waits_for_company or not self._has_room(window):
             window.waiting[task.id] = None
@@ -108,83 +105,55 @@ class ReadAhead:
         """Whether one that was admitted may read together with others."""
         return self.windows[task.id.client].is_small
 
-    def note_read(self, task: Task, found: Iterable[AnyLattice | None] = ()) -> bool:
-        """Its read is over, or given up. Whether it may go on; else it is put back until it is `due`."""
-        window = self.windows.get(task.id.client)
-        if window is not None and task.id in window.reading:
-            window.reading.remove(task.id)
-            nbytes = sum(
-                private_bytes(each) + self._shared_weight * shared_bytes(each) for each in found if each
-            )
-            window.last_bytes = nbytes
-            window.bytes_each += (nbytes - window.bytes_each) / window.width_min
-            window.is_small = max(nbytes, window.bytes_each) < self._small_bytes_max
-            fit = min(int(self._bytes_max / max(1.0, window.bytes_each)), WIDTH_MAX)
-            window.width = max(window.width_min, min(window.width + 1, fit // len(self.windows)))
-            if nbytes and self._count_queued(window) and not self._fits(window, nbytes):
-                window.put_back[task.id] = nbytes
-                task.hits = task.misses = 0  # what it finds when it goes on is to count
-                return False
+    def note_read(self, task: Task, found: Iterable[AnyLattice | None] = ()) -> None:
+        """Its read is over, or given up."""
         task.is_let_through = True
-        return True
+        window = self.windows.get(task.id.client)
+        if window is None or task.id not in window.reading:
+            return
+        window.reading.remove(task.id)
+        nbytes = sum(private_bytes(each) + self._shared_weight * shared_bytes(each) for each in found if each)
+        window.last_bytes = nbytes
+        window.bytes_each += (nbytes - window.bytes_each) / window.width_min
+        window.is_small = not self._is_limited and max(nbytes, window.bytes_each) < SMALL_BYTES_MAX
+        fit = min(int(self._bytes_max / max(1.0, window.bytes_each)), WIDTH_MAX)
+        window.width = max(window.width_min, min(window.width + 1, fit // len(self.windows)))
 
     def note_queued(self, task: Task) -> None:
-        """One that has read ahead counts again, until it leaves the queue. Mostly it was the last to read."""
+        """One that has read ahead counts again, until it leaves the queue."""
         if (window := self.windows.get(task.id.client)) is not None:
-            window.queued.append((task.id, window.last_bytes))
-            window.queued_bytes += window.last_bytes
+            window.queued.append(task.id)
 
     def let_pass(self, task: Task) -> bool:
         """If a task waits here, it does so no more; whether it did."""
         window = self.windows.get(task.id.client)
-        if window is None or not (task.id in window.waiting or task.id in window.put_back):
+        if window is None or window.waiting.pop(task.id, False) is False:
             return False
-        window.waiting.pop(task.id, None)
-        window.put_back.pop(task.id, None)
         task.is_let_through = True
         return True
 
     def due(self) -> Iterator[Task]:
         """The tasks that there is room for now; each is to be moved on before the next one is drawn."""
         for client, window in list(self.windows.items()):
-            if window.put_back:
-                yield from self._due_again(window)
             if window.is_small and window.reading and window.width - self._count(window) < ROOM_MIN:
                 continue
-            while self._has_room(window) and window.waiting and not window.put_back:
+            while self._has_room(window) and window.waiting:
                 if (task := self._tasks.get(window.waiting.popitem(last=False)[0])) is not None:
                     yield task
             if not (window.waiting or window.reading or window.queued):
                 del self.windows[client]
 
-    def _due_again(self, window: _Window) -> Iterator[Task]:
-        """Of those that were put back it is known how much room they need."""
-        while window.put_back:
-            window.last_bytes = next(iter(window.put_back.values()))
-            if not self._has_room(window):
-                return
-            if (task := self._tasks.get(window.put_back.popitem(last=False)[0])) is not None:
-                yield task
-                if task.state == "queued" and not task.is_let_through:  # the cache still had its values
-                    self.note_queued(task)
-
     def _has_room(self, window: _Window) -> bool:
-        count = self._count(window)
-        is_light = not count or self._fits(window, (len(window.reading) + 1) * window.last_bytes)
-        return is_light and count < window.width
-
-    def _fits(self, window: _Window, nbytes: float) -> bool:
-        return (window.queued_bytes + nbytes) * len(self.windows) <= self._held_bytes_max
+        if not (count := self._count(window)):
+            return True
+        return count < window.width and self._holdings.has_room((len(window.reading) + 1) * window.last_bytes)
 
     def _count(self, window: _Window) -> int:
-        return len(window.reading) + self._count_queued(window)
-
-    def _count_queued(self, window: _Window) -> int:
         """Tasks leave the queue in many ways, and mostly in their order: so only the first is looked at."""
         queued, tasks = window.queued, self._tasks
-        while queued and ((task := tasks.get(queued[0][0])) is None or task.state != "queued"):
-            window.queued_bytes -= queued.popleft()[1]
-        return len(queued)
+        while queued and ((task := tasks.get(queued[0])) is None or task.state != "queued"):
+            queued.popleft()
+        return len(window.reading) + len(queued)
 
 
 def _count_refs(task: Task) -> int:

@@ -12,15 +12,17 @@ from itertools import repeat
 from operator import attrgetter
 from typing import Any
 
-from cloudburst_runtime.executor.tasks import Task
+from cloudburst_runtime.errors import KeyNotFound
+from cloudburst_runtime.executor.tasks import LET_GO, Task
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.wrap import reveal
-from cloudburst_runtime.messages import Args
+from cloudburst_runtime.messages import Args, Ref
 from cloudburst_runtime.values import Value, decode_own
 
 Uncopied = Callable[[str, AnyLattice, TaskId], Any]
 Lend = Callable[[Value, str], Value]
+Read = Callable[[Task, list[str]], list[AnyLattice | None]]
 Row = tuple[list[Any], dict[str, Any]]
 
 _value = attrgetter("value")
@@ -35,9 +37,12 @@ class Arguments:
         Gives what a reference without a copy becomes, as `Decodings.get` does.
     lend
         Gives a value in shared memory buffers that the function of this name may write to, if it can.
+    read
+        Gives what the task that runs finds under keys now.
     """
 
-    def __init__(self, uncopied: Uncopied, lend: Lend) -> None:
+    def __init__(self, uncopied: Uncopied, lend: Lend, read: Read) -> None:
+        self._read = read
         self.uncopied = uncopied
         self._lend = lend
 
@@ -52,6 +57,8 @@ class Arguments:
             value = fixed.value
             given, kwargs = decode_own(value if value.shared is None else self._lent(value, task))
             args = [*given]
+            if task.resolved is LET_GO:
+                self._read_again(task, fixed.refs)
             if task.resolved:
                 for ref in fixed.refs:
                     if (kept := task.resolved.get(ref.slot)) is not None:  # a replay may lack one
@@ -62,6 +69,15 @@ class Arguments:
         if task.inputs:
             args = followed_by(args, map(self._lent, map(_value, task.inputs), repeat(task)))
         return args, kwargs
+
+    def _read_again(self, task: Task, refs: list[Ref]) -> None:
+        task.resolved = {}
+        for ref, found in zip(refs, self._read(task, [ref.key for ref in refs]), strict=True):
+            if found is None:
+                raise KeyNotFound(
+                    f"the key {ref.key!r} was deleted while a call that refers to it was queued"
+                )
+            task.resolved[ref.slot] = found
 
     def _lent(self, value: Value, task: Task) -> Value:
         if value.shared is None or task.function is None:

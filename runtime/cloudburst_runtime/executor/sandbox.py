@@ -144,7 +144,7 @@ class Sandbox:
         self._dropped = dropped
         self._share = share
         self._soon = soon
-        self.arguments = arguments.Arguments(uncopied, lend)
+        self.arguments = arguments.Arguments(uncopied, lend, self._read)
         self.in_user_code = self.at_task = self.loading = False
         self.tasks: list[Task] = []
         self.forked, self.loaded_at = False, 0.0
@@ -377,9 +377,12 @@ class Sandbox:
     def referred(self, task: Task, keys: list[str]) -> list[AnyLattice | None] | None:
         """As `fusion.Read`. Why the store cannot be read, the function is told when it runs by itself."""
         try:
-            return self.library._for(task)._lookup_fresh(keys)
+            return self._read(task, keys)
         except (CloudburstError, Interrupted):
             return None
+
+    def _read(self, task: Task, keys: list[str]) -> list[AnyLattice | None]:
+        return self.library._for(task)._lookup_fresh(keys)
 
     def _pass_on(self, result: Any, walk: Walk) -> tuple[int, Failure | None]:
         """Encode a result that goes on here, or to the client; its size, and why there is none."""

@@ -35,6 +35,10 @@ from cloudburst_runtime.vectors import Vector, joined
 
 State = Literal["waiting", "queued", "running", "storing"]
 
+Resolved = dict[int | str, AnyLattice]
+LET_GO: Resolved = {}
+"""What a task has in place of values that are to be read again when it runs (`holdings`)."""
+
 _NO_ITEMS: Any = ()
 _NO_ENTRIES: Any = MappingProxyType({})
 """What most tasks have of much: nobody can change it, so it need not be made for each."""
@@ -106,7 +110,7 @@ class Task(msgspec.Struct, eq=False, gc=False):
     hits, misses
         Keys read for it that the cache had, and that had to be fetched.
     resolved
-        Values of the references among the arguments, by slot; None until the store has answered.
+        Values of the references among the arguments, by slot; None until the store has answered; or `LET_GO`.
     reading
         The store operation that brings the references; 0 if none is under way.
     hops
@@ -139,8 +143,8 @@ class Task(msgspec.Struct, eq=False, gc=False):
     arrived: dict[int, Millis] = _NO_ENTRIES
     inputs: list[Trigger] = _NO_ITEMS
     unused: list[Trigger] = _NO_ITEMS
-    resolved: dict[int | str, AnyLattice] | None = None
-    resolved_before: dict[int | str, AnyLattice] | None = None
+    resolved: Resolved | None = None
+    resolved_before: Resolved | None = None
     """Those of the last try of a MULTIEXEC task: they stand in for keys that have been deleted since."""
     reading: int = 0
     trail: Trail | None = None

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Container, Iterable
+from functools import partial
 from operator import attrgetter
 from typing import Any, TypeAlias
 
@@ -19,6 +20,7 @@ from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.ahead import ReadAhead
 from cloudburst_runtime.executor.catalog import Catalog, FunctionKey
 from cloudburst_runtime.executor.fetches import Fetches
+from cloudburst_runtime.executor.holdings import Holdings
 from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.runner import Runner
@@ -85,7 +87,8 @@ class Waiting:
         self._catalog = catalog
         self._operations = operations
         self._ready, self._queue = runner.add, runner.queue
-        self.ahead = ReadAhead(config, tasks)
+        self._holdings = Holdings(config, tasks)
+        self.ahead = ReadAhead(config, tasks, self._holdings)
         self.fetches = Fetches(operations, self._fetched, self.read_on)
         self._reads_on = self._ahead_armed = False
         self._fail = fail
@@ -135,6 +138,8 @@ class Waiting:
             task.function = self._catalog.use(key)
             if task.function is None:
                 return self._fetch(task, key, now)
+        if task.resolved:
+            self._holdings.note_ready(task)
         if task.is_let_through:
             self.ahead.note_queued(task)
         return self._ready(task, now)
@@ -171,15 +176,21 @@ class Waiting:
             return effects + self._ask_later(now) if task.reading else effects
         if self._operations.resolve(task, refs):
             return self.advance(task, now)
+        absent = self._operations.absent(task, keys) if len(keys) > 1 and task.session is None else None
+        if absent is not None:  # a read of all would hold the others for as long as it waits
+            keys, resolved = [absent], partial(self._has_come, task)
         referred = (task.id.client if self._operations.levels.level(task) == "atomic" else "", tuple(keys))
         behind = self._behind.get(referred)
         if behind is not None:
             behind.append(task.id)
             return self._ask_later(now)
-        if not self.ahead.applies(task, self._queue.count + len(self._readers)):
+        if absent is not None or not self.ahead.applies(task, self._queue.count + len(self._readers)):
             return self._read_first(task, referred, resolved, now)
         effects = self._read_ahead(task, referred, now) if self.ahead.admit(task, self._reads_on) else []
         return effects + self._ask_later(now) + self._look_later(now)
+
+    def _has_come(self, task: Task, result: Any, now: Millis) -> Effects:
+        return self._fail(task, result, now) if isinstance(result, Failure) else self.advance(task, now)
 
     def _read_first(
         self, task: Task, referred: Referred, resolved: Callable[[Any, Millis], Effects], now: Millis
@@ -223,10 +234,8 @@ class Waiting:
         return self.fetches.add(task, referred[1], now, is_last=not has_company)
 
     def _fetched(self, task: Task, found: list[AnyLattice | None], now: Millis) -> Effects:
-        referred = self._readers.pop(task.id)
-        if not self.ahead.note_read(task, found):
-            self._behind[referred].popleft()
-        return self._go_on(referred, now)
+        self.ahead.note_read(task, found)
+        return self._go_on(self._readers.pop(task.id), now)
 
     def read_on(self, now: Millis) -> Effects:
         """Let the tasks go on that there is room for ahead; not amid that, for a read may end at once."""

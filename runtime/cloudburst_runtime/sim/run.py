@@ -263,8 +263,8 @@ def run(
     config = replace(config, first_volley_min=2 if scenario.endswith(FIRST) else 0)
     if scenario.endswith(AHEAD):
         config = replace(config, ahead_min=1, ahead_bytes_max=0)
-        if seed % 2:  # several read at once, and all but the first are put back
-            config = replace(config, ahead_min=3, ahead_held_bytes_max=0)
+        if seed % 2:  # it grows, and calls share their fetches
+            config = replace(config, ahead_min=2, ahead_bytes_max=Config().ahead_bytes_max)
     world = World(seed, plan, faults.with_or_without_riding(seed, config), mutant, trace)
     try:
         violations = SCENARIOS[scenario](world)
