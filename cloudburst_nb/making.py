@@ -114,7 +114,8 @@ def function(
         one ``def`` or ``class`` makes, in a loop or in a function, exist side by side, each with what it has
         captured: the last one has the name, which DAGs follow, and an earlier one gets its own, such as
         ``"scale_1"``, when it is used again. One that is made while a call or a `map` of that is being sent,
-        while that is in another thread's DAG, or in an executor, gets its own at once.
+        or while that is in another thread's DAG, gets its own at once; so do closures and classes that are
+        made in an executor. Classes of a loop at the top level replace each other if they inherit ``run``.
     retries
         How often a call is run again when its executor was lost: it runs at least once, and may run twice.
         Exceptions of user code are not retried.

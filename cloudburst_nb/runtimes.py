@@ -14,6 +14,7 @@ import sys
 import threading
 import weakref
 from collections.abc import Callable, Iterable, Iterator
+from types import FunctionType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from cloudburst_nb.capturing import by_reference, definition_of
@@ -173,8 +174,8 @@ def introduce(made: CloudFunction, is_named: bool = False) -> None:
     steps aside instead: that call may have taken the name already. So it does if that is in another thread's
     DAG, which is not being defined anew. ``is_named``: its name was asked for.
     """
-    if inplace.home and not (is_named or made._imported):  # other executors run the same definition
-        made._rename(f"{made.name}_of_{inplace.executor}")
+    if inplace.home and not (is_named or made._imported or _is_alike_anywhere(made.raw)):
+        made._rename(f"{made.name}_of_{inplace.executor}")  # other executors run the same definition
     with state.lock:
         former = state.known.get(made.name)
         if former is not None and _are_two(former._packed, made._packed, is_named):
@@ -185,6 +186,11 @@ def introduce(made: CloudFunction, is_named: bool = False) -> None:
                 return
             _step_aside(former)
         announce(made)
+
+
+def _is_alike_anywhere(raw: Any) -> bool:
+    """Whether it is a function that has nothing of the call that made it."""
+    return type(raw) is FunctionType and not (raw.__closure__ or raw.__defaults__ or raw.__kwdefaults__)
 
 
 def _is_of_another_thread(given: Given | None) -> bool:

@@ -283,6 +283,18 @@ def test_what_a_cloud_function_makes_does_not_replace_its_namesake_elsewhere():
     assert double(1).get(LIMIT) == 2
 
 
+def test_what_has_captured_nothing_keeps_its_name_there():
+    @cb.function
+    def builds():
+        @cb.function
+        def plus(x, y):
+            return x + y
+
+        return cb.dag("built", functions=["plus"], edges=[])(plus=[1, 2]).get()
+
+    assert builds().get(LIMIT) == 3
+
+
 def test_an_expression_may_bind_a_class_twice():
     scale, negate = cb.function(Scale), cb.function(lambda x: -x, name="negate")
     written = scale.bind(2) >> negate >> scale.bind(5)
