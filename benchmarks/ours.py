@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import time
+import uuid
 from functools import cache, partial
 from typing import Any
 
@@ -386,9 +387,21 @@ class Cloudburst(Programs, State, Data, Deaths, Notebook):
         refs = self._elements(count)
         return timed(lambda: list(self.same.imap(refs)), expect=list(range(count)), each=count)
 
-    def _elements(self, count: int) -> list[Any]:
+    def mapped_new_keys(self, count: int, streams: bool = False) -> Probe:
+        """The same where these were put just before."""
+        refs: list[Any] = []
+
+        def put() -> None:
+            refs[:] = self._elements(count, f"{uuid.uuid4().hex[:12]}/")
+
+        def once() -> list[Any]:
+            return list(self.same.imap(refs)) if streams else self.cb.gather(self.same.map(refs))
+
+        return timed(once, expect=list(range(count)), before=put, each=count)
+
+    def _elements(self, count: int, prefix: str = "element") -> list[Any]:
         """References to keys that have the numbers up to this one."""
-        refs = [self.cb.ref(f"element{index}") for index in range(count)]
+        refs = [self.cb.ref(f"{prefix}{index}") for index in range(count)]
         for index, ref in enumerate(refs):
             self.cb.put(ref.key, index)
         return refs

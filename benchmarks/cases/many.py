@@ -14,6 +14,7 @@ WEB = 500
 FILES, FILE_BYTES = 500, 50_000
 OURS_ALONE = (
     ("map over {:,} references", "mapped_keys", "element"),
+    ("map over {:,} references that no executor has read", "mapped_new_keys", "element"),
     ("{:,} calls of a chain of two", "chains", "call"),
     ("{:,} calls of a chain of two, with arguments by name", "chains_by_name", "call"),
     ("{:,} calls of a chain of two, with time-outs of each call and function", "timed_chains", "call"),
@@ -88,6 +89,9 @@ def _own(probe: str, count: int) -> dict[str, Any]:
     """A runtime of its own for what leaves more keys behind with each sample; `imap` beside a map."""
     if probe == "mapped_keys":
         return {"rows": by_imap("streamed_keys", count)}
+    if probe == "mapped_new_keys":
+        options = {"only_for": "new keys"}
+        return {"options": options, "rows": by_imap(probe, count, True, **options)}
     return {"options": {"only_for": "output keys"}} if probe == "chains_into_keys" else {}
 
 
