@@ -177,6 +177,28 @@ def test_calls_that_lack_one_of_their_keys_wait_for_that_alone():
     assert len(bench.awaited) <= WIDTH + 1
 
 
+def test_one_that_lacks_many_waits_for_them_at_once():
+    bench, keys = Reading(), [f"absent{slot}" for slot in range(50)]
+    for number in range(4):
+        refs = [*map(Ref, range(51), [f"k{number}", *keys])] if number > 1 else [Ref(0, f"k{number}")]
+        bench.call(number, args=Args(encode(((None,) * 51, {})), refs))
+    assert bench.awaited == [keys]
+
+
+def test_one_that_comes_when_room_has_just_been_made_does_not_pass_those_that_wait(crowded):
+    crowded.tell("c1", Cancel("c1", [*crowded.core.runner.queue][WIDTH].id.number, 0))
+    crowded.refer(CALLS)
+    assert crowded.state(CALLS) == "waiting"
+
+
+def test_a_cancel_says_nothing_of_how_large_values_are():
+    bench = limited([HELD] * CALLS)
+    count = len(bench.gets)
+    bench.tell("c1", Cancel("c1", count - 1, 0))
+    bench.take(Timer(AHEAD_TIMER))
+    assert len(bench.gets) == count + 1
+
+
 def test_calls_with_small_values_share_their_fetches_and_run_in_order():
     bench = Lagging([SIZE] * 10 * CALLS)
     assert bench.run_all() == list(range(10 * CALLS))

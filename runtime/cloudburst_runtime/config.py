@@ -148,7 +148,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     ahead_bytes_max: int = 16 << 20
     """More may as long as these take no more than this together (`executor.ahead`)."""
     held_bytes_max: int = 256 << 20
-    """Those of all calls that wait in an executor take no more than this (`executor.holdings`)."""
+    """When those of all calls in an executor's queue take so much, the next let go (`executor.holdings`)."""
     riding_bytes_max: int = 2_048
     """Fixed arguments of the later steps of a DAG travel with its triggers, if they are so small together."""
     row_queued_min: int = 4

@@ -21,7 +21,7 @@ from __future__ import annotations
 
 import math
 from collections import OrderedDict, deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator, Sequence
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.executor.holdings import Holdings
@@ -87,15 +87,20 @@ class ReadAhead:
         has_begun = task.inputs or task.unused or task.hops
         return not (task.is_let_through or has_begun or task.header.urgent or task.is_sequel)
 
-    def admit(self, task: Task, is_due: bool) -> bool:
-        """Whether it may read now, and counts until `note_read`; else it waits until it is `due`."""
+    def admit(self, task: Task, has_company: bool) -> bool:
+        """Whether it may read now, and counts until `note_read`; else it waits until it is `due`.
+
+        ``has_company``: others are being admitted in the same event.
+        """
         window = self.windows.get(client := task.id.client)
         if window is None:
             share = max(NARROWEST_SHARE, 1 / _count_refs(task))
-            guessed_bytes = math.inf if self._is_limited else 0.0
+            guessed_bytes = (
+                math.inf if self._is_limited else 0.0
+            )  # under a limit, one reads until it is known
             window = self.windows[client] = _Window(math.ceil(share * self._width_min), guessed_bytes)
-        waits_for_company = window.is_small and window.reading and not is_due
-        if task.id in window.waiting or waits_for_company or not self._has_room(window):
+        goes_later = not has_company and (window.waiting or (window.is_small and window.reading))
+        if task.id in window.waiting or goes_later or not self._has_room(window):
             window.waiting[task.id] = None
             return False
         window.reading.add(task.id)
@@ -105,13 +110,15 @@ class ReadAhead:
         """Whether one that was admitted may read together with others."""
         return self.windows[task.id.client].is_small
 
-    def note_read(self, task: Task, found: Iterable[AnyLattice | None] = ()) -> None:
+    def note_read(self, task: Task, found: Sequence[AnyLattice | None] = ()) -> None:
         """Its read is over, or given up."""
         task.is_let_through = True
         window = self.windows.get(task.id.client)
         if window is None or task.id not in window.reading:
             return
         window.reading.remove(task.id)
+        if not any(found):  # then nothing was learnt of sizes
+            return
         nbytes = sum(private_bytes(each) + self._shared_weight * shared_bytes(each) for each in found if each)
         window.last_bytes = nbytes
         window.bytes_each += (nbytes - window.bytes_each) / window.width_min

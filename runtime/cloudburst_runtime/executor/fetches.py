@@ -65,18 +65,23 @@ class Fetches:
     def add(self, task: Task, keys: tuple[str, ...], now: Millis, is_last: bool) -> Effects:
         """Fetch these for a task; unless it ``is_last``, the caller is to `send` within the same event."""
         operations, floor = self._operations, self._operations.levels.floor(task)
-        before = self.unsent
-        if before is not None and before.floor == floor:
-            fetch, before = before, None
-        else:
-            fetch = self.unsent = _Fetch(floor)
-            fetch.op = operations.begin(partial(self._on_answer, fetch))
-            self.under_way[fetch.op] = fetch
+        other = self.unsent if self.unsent is not None and self.unsent.floor != floor else None
+        if self.unsent is None or other is not None:
+            self.unsent = self._begin(floor)
+        fetch = self.unsent
         task.reading, fetch.tasks[task.id] = fetch.op, (task, keys)
         for key in keys:
             fetch.keys[key] = operations.cache.peek(key, floor) is None
-        effects = [] if before is None else self._read(before, now)
-        return effects + self.send(now) if is_last or len(fetch.keys) >= KEYS_MAX else effects
+        effects = [] if other is None else self._read(other, now)
+        if is_last or len(fetch.keys) >= KEYS_MAX:
+            effects += self.send(now)
+        return effects
+
+    def _begin(self, floor: Vector) -> _Fetch:
+        fetch = _Fetch(floor)
+        fetch.op = self._operations.begin(partial(self._on_answer, fetch))
+        self.under_way[fetch.op] = fetch
+        return fetch
 
     def send(self, now: Millis) -> Effects:
         """No further task comes for now."""

@@ -114,10 +114,10 @@ class Operations:
         task.resolved = resolved
         return True
 
-    def absent(self, task: Task, keys: list[str]) -> str | None:
-        """One of these of which the cache knows that it is not there."""
+    def absent(self, task: Task, keys: list[str]) -> list[str]:
+        """Those of which the cache knows that they are not there."""
         entries = ((key, self.cache.peek(key, task.floor)) for key in keys)
-        return next((key for key, entry in entries if entry is not None and entry.lattice is None), None)
+        return [key for key, entry in entries if entry is not None and entry.lattice is None]
 
     def read(
         self,

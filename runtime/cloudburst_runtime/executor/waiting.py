@@ -176,15 +176,16 @@ class Waiting:
             return effects + self._ask_later(now) if task.reading else effects
         if self._operations.resolve(task, refs):
             return self.advance(task, now)
-        absent = self._operations.absent(task, keys) if len(keys) > 1 and task.session is None else None
-        if absent is not None:  # a read of all would hold the others for as long as it waits
-            keys, resolved = [absent], partial(self._has_come, task)
+        absent = self._operations.absent(task, keys) if len(keys) > 1 and task.session is None else []
+        lacks_some = 0 < len(absent) < len(keys)
+        if lacks_some:  # a read of all would hold the others for as long as it waits
+            keys, resolved = absent, partial(self._has_come, task)
         referred = (task.id.client if self._operations.levels.level(task) == "atomic" else "", tuple(keys))
         behind = self._behind.get(referred)
         if behind is not None:
             behind.append(task.id)
             return self._ask_later(now)
-        if absent is not None or not self.ahead.applies(task, self._queue.count + len(self._readers)):
+        if lacks_some or not self.ahead.applies(task, self._queue.count + len(self._readers)):
             return self._read_first(task, referred, resolved, now)
         effects = self._read_ahead(task, referred, now) if self.ahead.admit(task, self._reads_on) else []
         return effects + self._ask_later(now) + self._look_later(now)
