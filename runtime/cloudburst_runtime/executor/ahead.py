@@ -95,9 +95,7 @@ class ReadAhead:
         window = self.windows.get(client := task.id.client)
         if window is None:
             share = max(NARROWEST_SHARE, 1 / _count_refs(task))
-            guessed_bytes = (
-                math.inf if self._is_limited else 0.0
-            )  # under a limit, one reads until it is known
+            guessed_bytes = math.inf if self._is_limited else 0.0  # then one reads until a size is known
             window = self.windows[client] = _Window(math.ceil(share * self._width_min), guessed_bytes)
         goes_later = not has_company and (window.waiting or (window.is_small and window.reading))
         if task.id in window.waiting or goes_later or not self._has_room(window):
