@@ -378,14 +378,10 @@ class Cloudburst(Programs, State, Data, Deaths, Notebook):
 
         return timed(once, expect=[len(value)] * count, each=count)
 
-    def mapped_keys(self, count: int) -> Probe:
-        """The same over references to so many keys."""
-        refs = self._elements(count)
-        return timed(lambda: self.cb.gather(self.same.map(refs)), expect=list(range(count)), each=count)
-
-    def streamed_keys(self, count: int) -> Probe:
-        refs = self._elements(count)
-        return timed(lambda: list(self.same.imap(refs)), expect=list(range(count)), each=count)
+    def mapped_keys(self, count: int, streams: bool = False) -> Probe:
+        """The same over references to so many keys; ``streams``: by `imap`."""
+        once = partial(self._values_of, self._elements(count), streams)
+        return timed(once, expect=list(range(count)), each=count)
 
     def mapped_new_keys(self, count: int, streams: bool = False) -> Probe:
         """The same where these were put just before."""
@@ -394,10 +390,12 @@ class Cloudburst(Programs, State, Data, Deaths, Notebook):
         def put() -> None:
             refs[:] = self._elements(count, f"{uuid.uuid4().hex[:12]}/")
 
-        def once() -> list[Any]:
-            return list(self.same.imap(refs)) if streams else self.cb.gather(self.same.map(refs))
+        return timed(
+            partial(self._values_of, refs, streams), expect=list(range(count)), before=put, each=count
+        )
 
-        return timed(once, expect=list(range(count)), before=put, each=count)
+    def _values_of(self, refs: list[Any], streams: bool) -> list[Any]:
+        return list(self.same.imap(refs)) if streams else self.cb.gather(self.same.map(refs))
 
     def _elements(self, count: int, prefix: str = "element") -> list[Any]:
         """References to keys that have the numbers up to this one."""

@@ -32,8 +32,8 @@ FILLED_IN = frozenset((CloudburstReference, CloudburstFuture, Part))
 """Arguments that become values only where the function runs."""
 Settled = Callable[[Value], Value]
 """What makes a value that has buffers independent of the memory of the user's arrays."""
-_NO_REFS: list[Ref] = []
-_NO_INLINE: list[Inline] = []
+NO_REFS: list[Ref] = []
+NO_INLINE: list[Inline] = []
 """Of the many calls that have none: one list of each, which nobody changes. There may be many calls under
 way, and the garbage collector would look at a list of each."""
 
@@ -137,13 +137,13 @@ def plain_arguments(
             break
     else:
         if not kwargs:  # as in most calls that are to be quick
-            return Args(encode_numbers(args), _NO_REFS, _NO_INLINE)
+            return Args(encode_numbers(args), NO_REFS, NO_INLINE)
     kinds = set(map(type, (*args, *kwargs.values()) if kwargs else args))
     if CloudburstFuture in kinds or Part in kinds:
         return None
     if CloudburstReference in kinds:
         return _with_holes(name, args, kwargs, settled, series)
-    return Args(encode_arguments(name, args, kwargs, settled, series), _NO_REFS, _NO_INLINE)
+    return Args(encode_arguments(name, args, kwargs, settled, series), NO_REFS, NO_INLINE)
 
 
 def rows_of(node_args: dict[str, Any]) -> dict[str, tuple[Any, ...]]:

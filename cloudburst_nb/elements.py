@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from cloudburst_nb.arguments import FILLED_IN, encode_arguments, given_by
+from cloudburst_nb.arguments import FILLED_IN, NO_INLINE, NO_REFS, encode_arguments, given_by
 from cloudburst_nb.reading_ahead import SPAN_MS_MIN
 from cloudburst_nb.reference import CloudburstReference
 from cloudburst_runtime.bundles import BUNDLE_BYTES, ITEM_BYTES_MAX, Element, Whole, encoded, holed
@@ -28,8 +28,6 @@ if TYPE_CHECKING:
 Arguments = tuple[Any, ...]
 Apart = Args | Arguments
 """Those of an element that has a call of its own: encoded, unless a future among them has no value here."""
-_NO_REFS: list[Ref] = []
-_NO_INLINE: list[Inline] = []
 
 
 class Drawn(NamedTuple):
@@ -87,7 +85,7 @@ class Source:
         series = Series() if self.is_at_hand else None
         whole: Whole
         for row in islice(self._rows, count):
-            refs, inline, is_large = _NO_REFS, _NO_INLINE, False
+            refs, inline, is_large = NO_REFS, NO_INLINE, False
             if (nbytes := _size_if_bare(row)) is None and not FILLED_IN.isdisjoint(map(type, row)):
                 if (parts := self._with_holes(row)) is None:
                     return Drawn(elements, pickles.glossary, row)

@@ -86,7 +86,7 @@ class Lagging(Reading):
     """Its store answers when it is told to, with values of these sizes."""
 
     def __init__(self, sizes, rounds=1, urgent=False, **config):
-        self.sizes, self.gets, self.asked, self.widths = sizes, [], [], []
+        self.sizes, self.gets, self.widths = sizes, [], []
         Bench.__init__(self, ahead_min=8 * WIDTH, row_max=1, **config)
         for number in range(rounds * len(sizes)):
             self.refer(number, f"k{number % len(sizes)}", urgent=urgent)
@@ -102,7 +102,6 @@ class Lagging(Reading):
 
     def answer_one(self):
         get = self.gets.pop(0)
-        self.asked += get.keys
         self.widths.append(len(get.keys))
         entries = [Entry(0, LWW(1, "c1", Value(bytes(self.sizes[int(key[1:])])))) for key in get.keys]
         self.tell("node", GetReply(get.req, entries, 1, epoch=1))

@@ -88,7 +88,7 @@ def by_imap(probe: str, *args: Any, **options: Any) -> tuple[Row]:
 def _own(probe: str, count: int) -> dict[str, Any]:
     """A runtime of its own for what leaves more keys behind with each sample; `imap` beside a map."""
     if probe == "mapped_keys":
-        return {"rows": by_imap("streamed_keys", count)}
+        return {"rows": by_imap(probe, count, True)}
     if probe == "mapped_new_keys":
         options = {"only_for": "new keys"}
         return {"options": options, "rows": by_imap(probe, count, True, **options)}
