@@ -11,6 +11,7 @@ from itertools import count
 from typing import Any
 
 from cloudburst_runtime.anna.cache import CacheCore
+from cloudburst_runtime.anna.in_turn import InTurn
 from cloudburst_runtime.anna.meetings import Sights
 from cloudburst_runtime.anna.outbox import Answer
 from cloudburst_runtime.client.admission import Admission, Reading
@@ -21,6 +22,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Record, Send, Timer, Unreached
 from cloudburst_runtime.ids import NODE, HybridClock, Millis, PeerName
 from cloudburst_runtime.lattices import AnyLattice
+from cloudburst_runtime.levels import DEPENDENT
 from cloudburst_runtime.messages import Entry, Failed, Failure, GetVersion, History
 from cloudburst_runtime.unanswered import Question, Unanswered, at_rest
 from cloudburst_runtime.vectors import Vector, joined
@@ -34,6 +36,7 @@ class _Asked(Record, frozen=True):
     session: ClientSession
     keys: list[str]
     kind: str
+    in_turn: InTurn | None = None
 
 
 class Requests:
@@ -109,9 +112,12 @@ class Requests:
             session = self._own
         else:
             floor = joined(floor, session.floor)
-        self._asked[op] = _Asked(session, given[0] if kind == "read" else [given[0]], kind)
         if kind == "read":
-            return self._answered(self.store.read(op, given[0], floor, now), now)
+            keys = given[0]
+            in_turn = InTurn(keys, floor) if session.level in DEPENDENT and len(keys) > 1 else None
+            self._asked[op] = _Asked(session, keys, kind, in_turn)
+            return self._answered(self.store.read(op, keys, floor, now), now)
+        self._asked[op] = _Asked(session, [given[0]], kind)
         if kind == "write":
             key, lattice, *waits = given
             sync = waits[0] if waits else None
@@ -225,6 +231,12 @@ class Requests:
             session.wrote(keys[0], result, floor)
             return [Answered(op, None)]
         assert isinstance(result, list), answer
+        if (in_turn := asked.in_turn) is not None:
+            in_turn.take(result)
+            if in_turn.wanted:
+                self._asked[op] = asked
+                return self._answered(self.store.read(op, in_turn.wanted, in_turn.floor, now), now)
+            result = in_turn.found
         if session.blocks:
             reading = Reading(op, session, keys, result)
             return self._answered(self._admission.admit(reading, now), now)

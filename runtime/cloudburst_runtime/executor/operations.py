@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Callable
-from typing import Any
+from typing import Any, TypeAlias
 
 from cloudburst_runtime.anna.cache import CacheCore
+from cloudburst_runtime.anna.in_turn import InTurn
 from cloudburst_runtime.anna.outbox import Answer
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
@@ -23,13 +24,14 @@ from cloudburst_runtime.executor.snapshots import Snapshots
 from cloudburst_runtime.executor.tasks import Op, Reply, Task
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
 from cloudburst_runtime.lattices import AnyLattice
-from cloudburst_runtime.levels import REPEATABLE
+from cloudburst_runtime.levels import DEPENDENT, REPEATABLE
 from cloudburst_runtime.messages import Failure, Mail, Ref
 from cloudburst_runtime.unanswered import at_rest
 from cloudburst_runtime.values import Value
-from cloudburst_runtime.vectors import joined
+from cloudburst_runtime.vectors import Vector, joined
 
 Effects = list[Any]
+Answered: TypeAlias = Callable[[Any, Millis], Effects]
 
 
 class Operations:
@@ -60,7 +62,7 @@ class Operations:
     ) -> None:
         self.next_req: Callable[[], int] = itertools.count(1).__next__
         self.cache = CacheCore(config, name, clock, True, self.next_req, is_amid)
-        self.pending: dict[int, Callable[[Any, Millis], Effects]] = {}
+        self.pending: dict[int, Answered] = {}
         self._name = name
         self._clock = clock
         self._runner = runner
@@ -91,7 +93,7 @@ class Operations:
 
     # ------------------------------------------------------------ the store
 
-    def begin(self, answered: Callable[[Any, Millis], Effects]) -> int:
+    def begin(self, answered: Answered) -> int:
         """A new operation for the cache; ``answered`` gets its result."""
         op = self.next_req()
         self.pending[op] = answered
@@ -141,13 +143,36 @@ class Operations:
                 self.levels.see(task, key, entry)
             return answered([entry.lattice for entry in result], later)
 
-        op = task.reading = self.begin(seen)
-        floor = self.levels.floor(task)
+        level, floor = self.levels.level(task), self.levels.floor(task)
         missing = sum(self.cache.peek(key, floor) is None for key in keys)
         task.misses += missing
         task.hits += len(keys) - missing
-        if self.levels.level(task) in REPEATABLE:
+        if level in REPEATABLE:
+            op = task.reading = self.begin(seen)
             return self.snapshots.read(task, op, keys, wait, now)
+        if level in DEPENDENT and len(keys) > 1:
+            return self._read_in_turn(task, InTurn(keys, floor), wait, seen, now)
+        return self._read_cache(task, keys, floor, wait, seen, now)
+
+    def _read_in_turn(self, task: Task, read: InTurn, wait: bool, then: Answered, now: Millis) -> Effects:
+        def found(result: Any, later: Millis) -> Effects:
+            if isinstance(result, Failure):
+                return then(result, later)
+            read.take(result)
+            while read.wanted and (held := self.cache.peek_all(read.wanted, read.floor)) is not None:
+                if wait and any(entry.lattice is None for entry in held):
+                    break
+                read.take(held)  # the cache would answer by a call of this function: there may be thousands
+            if read.wanted:
+                return self._read_in_turn(task, read, wait, then, later)
+            return then(read.found, later)
+
+        return self._read_cache(task, read.wanted, read.floor, wait, found, now)
+
+    def _read_cache(
+        self, task: Task, keys: list[str], floor: Vector, wait: bool, then: Answered, now: Millis
+    ) -> Effects:
+        op = task.reading = self.begin(then)
         return self.pass_on(self.cache.read(op, keys, floor, now, wait), now)
 
     def cancel(self, op: int) -> Effects:
