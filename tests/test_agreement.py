@@ -8,6 +8,7 @@ from cloudburst_runtime.effects import PeerLost
 from cloudburst_runtime.executor.agreement import TIMER, Claims, unchanged
 from cloudburst_runtime.executor.kept import TIMER as WANTED_TIMER
 from cloudburst_runtime.lattices import LWW
+from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import (
     Args,
     Astray,
@@ -16,14 +17,17 @@ from cloudburst_runtime.messages import (
     Claim,
     Claimed,
     Entry,
+    GetReply,
     Header,
     Kept,
     Recall,
     Recalled,
+    Ref,
     Release,
     Session,
     Trigger,
     Triggers,
+    Update,
 )
 from cloudburst_runtime.values import encode
 from tests.levels_world import DIAMOND, FIRST, Cluster
@@ -138,6 +142,29 @@ def test_who_has_given_a_key_asks_its_home_though_it_has_not_heard_of_the_change
     cluster.outside("k", "new", 2)  # e3 hears nothing of it
     assert cluster.get("e2", "k") == "new"
     assert cluster.get("e3", "k") == "new"
+
+
+def test_two_steps_of_one_executor_agree_though_one_asks_the_home_for_a_reference(cluster):
+    """Both parallel steps are on e3, and the key changes between their questions to the store."""
+    floor = {"node": cluster.replica.seq}
+    session = Session("dsrr", "e2", start=floor, beside=["e2", "e3"])
+    header = Header("c1", 1, 0, DIAMOND, ["e1", "e3", "e3", "e2"], b"\x04", floor=floor, session=session)
+    cluster.tell("c1", "e1", Call(header, 0, Args(encode(((), {})))))
+    cluster.end("e1")
+    keep_back(cluster, GetReply, Update)
+    op = cluster.ask("e3", "read", ["k"])
+    cluster.outside("k", "new", 2)
+    cluster.tell("c1", "e3", Call(header, 2, Args(encode(((None,), {})), [Ref(0, "k")])))
+    answers, cluster.back = [each for each in cluster.back if isinstance(each[2], GetReply)], []
+    keep_back(cluster, Recall)
+    for answer in answers:
+        cluster.tell(*answer)
+    cluster.release()
+    [first] = cluster.replies[op]
+    cluster.end("e3")
+    assert cluster.running("e3").resolved[0] == first
+    cluster.end("e3")
+    assert cluster.get("e2", "k") == reveal(first)
 
 
 def test_what_a_step_has_read_before_it_was_moved_counts(cluster):

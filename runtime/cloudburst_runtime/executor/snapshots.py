@@ -182,52 +182,77 @@ class Snapshots:
         distinct = dict.fromkeys(keys)
         reading = self._readings[op] = Reading(op, task, keys, len(distinct), wait)
         self._by_attempt.setdefault(reading.attempt, {})[op] = None
-        effects: Effects = []
+        lacking: dict[str, bool] = {}
         for key in distinct:
             entry = self.peek(task, key)
             absent = entry is not None and entry.lattice is None
             if entry is not None and not (wait and absent):
                 reading.found[key] = entry
             else:
-                effects += self._look_further(reading, key, now, anew=absent)
-        return effects + self._finish(reading, now)
+                lacking[key] = absent
+        return self._look_further(reading, lacking, now) + self._finish(reading, now)
 
-    def _look_further(self, reading: Reading, key: str, now: Millis, anew: bool = False) -> Effects:
-        """``anew``: what is fixed is the key's absence, and the task waits for its existence."""
+    def _look_further(self, reading: Reading, lacking: dict[str, bool], now: Millis) -> Effects:
+        """``lacking``: of each key, whether its absence is what is fixed, and the task waits for more."""
         session, task = reading.session, reading.task
-        fix = None if anew else session.fixed.get(key)
-        if fix is not None and fix.holder == self._name:
-            why = f"the version of key {key!r} that it reads is no longer kept"
-            return self._go_astray(reading, why, now)
-        if fix is not None:
-            return self.recalls.ask(reading, key, fix.holder, now)
-        if not self.agreement.decides(task) and not self._looks(task, key):
-            return self.recalls.ask(reading, key, session.home, now, fix=True)
-        part = self._begin(lambda result, later: self._found_here(reading, key, result, later))
+        effects: Effects = []
+        here: list[str] = []
+        for key, anew in lacking.items():
+            fix = None if anew else session.fixed.get(key)
+            if fix is not None and fix.holder == self._name:
+                why = f"the version of key {key!r} that it reads is no longer kept"
+                effects += self._go_astray(reading, why, now)
+            elif fix is not None:
+                effects += self.recalls.ask(reading, key, fix.holder, now)
+            elif self.agreement.decides(task) or self._looks(task, key):
+                here.append(key)
+            else:
+                effects += self._ask_home(reading, key, now)
+        return effects + self._read_here(reading, here, now) if here else effects
+
+    def _ask_home(self, reading: Reading, key: str, now: Millis) -> Effects:
+        """The home claims no key from who asks for it. But while one step waits here for its references,
+        another one of the attempt may run: so the key is claimed here, as the home would."""
+        session = reading.session
+        if session.beside:
+            self.claims.give(reading.attempt, key)
+            read = self.keeping.find(reading.attempt, place(key, session))
+            if read is not None and read.lattice is not None:
+                return self._take(reading, key, read, self._name, now)
+        return self.recalls.ask(reading, key, session.home, now, fix=True)
+
+    def _read_here(self, reading: Reading, keys: list[str], now: Millis) -> Effects:
+        """All in one read: that is one message, and none is fixed, and kept, while another is waited for."""
+
+        def found(result: Any, later: Millis) -> Effects:
+            if isinstance(result, Failure):
+                return [*self.forget(reading.op), *self._conclude(reading.op, result, later)]
+            each = zip(keys, result, strict=True)
+            return [effect for key, entry in each for effect in self._found_here(reading, key, entry, later)]
+
+        part = self._begin(found)
         reading.parts.append(part)
-        return self._pass_on(self._cache.read(part, [key], task.floor, now, reading.wait), now)
+        return self._pass_on(self._cache.read(part, keys, reading.task.floor, now, reading.wait), now)
 
     def _looks(self, task: Task, key: str) -> bool:
         """Whether a step that does not decide is to look first whether the key is unchanged."""
         return self.agreement.is_free(task, key) and self._cache.peek(key, task.floor) is None
 
-    def _found_here(self, reading: Reading, key: str, result: Any, now: Millis) -> Effects:
+    def _found_here(self, reading: Reading, key: str, found: Entry, now: Millis) -> Effects:
         if reading.op not in self._readings:
             return []
-        if isinstance(result, Failure):
-            return [*self.forget(reading.op), *self._conclude(reading.op, result, now)]
         task, attempt = reading.task, reading.attempt
 
         def admitted(entry: Entry | None, later: Millis) -> Effects:
             if reading.op not in self._readings:
                 return []
             if entry is None:
-                return self._go_astray(reading, _apart(key), later, transactions.dues(result[0]))
+                return self._go_astray(reading, _apart(key), later, transactions.dues(found))
             session = reading.session
             if not (session.home and self.agreement.asks(task, session, key, entry)):
                 return fixed(entry, later)
             if not self.agreement.decides(task):
-                return self.recalls.ask(reading, key, session.home, later, fix=True)
+                return self._ask_home(reading, key, later)
             return self.claims.decide(attempt, key, session.beside, entry, fixed, later)
 
         def fixed(entry: Entry | None, later: Millis) -> Effects:
@@ -237,7 +262,7 @@ class Snapshots:
                 return self._go_astray(reading, _unknown(key), later, lost=True)
             return self._take(reading, key, entry, self._name, later)
 
-        return self.admission.admit(reading.session, attempt, key, result[0], admitted, now)
+        return self.admission.admit(reading.session, attempt, key, found, admitted, now)
 
     def on_recalled(self, message: Recalled, now: Millis) -> Effects:
         """An entry that was asked for has come."""
@@ -253,7 +278,7 @@ class Snapshots:
             why = _unknown(key) if message.lost else gone
             return self._go_astray(reading, why, now, message.due, message.lost)
         if reading.wait and entry.lattice is None:
-            return self._look_further(reading, key, now, anew=True)
+            return self._look_further(reading, {key: True}, now)
         self._cache.observe(key, entry)
         return self._take(reading, key, entry, asked.peer, now)
 
