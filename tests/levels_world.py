@@ -1,6 +1,6 @@
 """Executors and a store by events and effects, whose messages arrive when told to.
 
-Used by test_levels, test_atomic_writes and test_agreement.
+Used by test_levels, test_atomic_writes, test_agreement, test_queued_reads and test_in_turn.
 """
 
 from __future__ import annotations
@@ -121,10 +121,11 @@ class Cluster:
         attempt: int = 0,
         agreeing: bool = False,
         schedule: Sequence[str] = ("e1", "e2", "e3", "e4"),
+        home: str = "e1",
     ) -> None:
         """``agreeing``: the parallel steps of the diamond know what the store had, and e2 is their home."""
         schedule = list(schedule[: 3 if plan == CHAIN else 4])
-        session = ClientSession(level).onward(level, "e2" if agreeing else "e1")
+        session = ClientSession(level).onward(level, "e2" if agreeing else home)
         floor = {"node": self.replica.seq} if agreeing else {}
         if agreeing:
             session.start, session.beside = floor, ["e2", "e3"]

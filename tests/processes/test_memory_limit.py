@@ -321,9 +321,10 @@ class TestCallsOverKeys:
         futures = length.map([cb.ref("small")] * 500 + refs + refs)
         assert cb.gather(futures, timeout=PATIENCE) == [1] * 500 + [40] * 80
 
-    def test_in_a_later_function_of_a_dag_and_beside_a_key_that_comes_late(self, pid, refs, length):
+    @pytest.mark.parametrize("level", ["lww", "dsrr", "atomic"])
+    def test_in_a_later_function_of_a_dag_and_beside_a_key_that_comes_late(self, pid, refs, length, level):
         dag = cb.dag("later", pid >> length)
-        futures = [dag(length=[ref, cb.ref("late")]) for ref in refs]
+        futures = [dag(length=[ref, cb.ref("late")], consistency=level) for ref in refs]
         pid().get(PATIENCE)
         cb.put("late", 1)
         assert cb.gather(futures, timeout=PATIENCE) == [40] * 40

@@ -216,7 +216,7 @@ class Agreement:
         """Whether a task is to ask others before it reads this entry of the key."""
         if self.decides(task):
             contested = is_contested(entry, session.start, key in session.wrote)
-            return contested and session.home == self._name and not self._is_alone(task)
+            return contested and session.home == self._name and not self.is_alone(task)
         return not (self.is_free(task, key) and unchanged(entry, session.start))
 
     def at_once(self, task: Task, session: Session, key: str, entry: Entry) -> bool:
@@ -225,13 +225,13 @@ class Agreement:
         At ``atomic`` what is fixed for those might not go with it.
         """
         if session.level == "atomic":
-            return self._is_alone(task)
+            return self.is_alone(task)
         return not self.asks(task, session, key, entry)
 
     def decides(self, task: Task) -> bool:
         """Whether what this task reads first may be fixed at this executor."""
         assert task.session is not None, task
-        return task.session.home in ("", self._name) or self._is_alone(task)
+        return task.session.home in ("", self._name) or self.is_alone(task)
 
     def is_apart(self, task: Task) -> bool:
         """Whether what this task reads first is its own business as long as it runs.
@@ -239,7 +239,7 @@ class Agreement:
         At ``atomic`` others must know at once what was read: a value that is due is put for all to read.
         """
         assert task.session is not None, task
-        return task.session.level == "dsrr" and self._is_alone(task)
+        return task.session.level == "dsrr" and self.is_alone(task)
 
     def is_free(self, task: Task, key: str) -> bool:
         """Whether a step that does not decide may read the key by itself, should it be unchanged."""
@@ -249,7 +249,7 @@ class Agreement:
             return False
         return not self._claims.is_given(task.id[:3], key)
 
-    def _is_alone(self, task: Task) -> bool:
+    def is_alone(self, task: Task) -> bool:
         """Whether every other step is before this one or after it."""
         known = task.known
         assert known is not None, task

@@ -118,6 +118,7 @@ class Handing:
             away = Away(place, hops, Along(task.id.node, hops, nodes) if nodes else None)
             task.header = along.moved(task.header, away.along, place)
             del self._tasks[task.id]
+            self._waiting.note_handed(task)
             reports = along.reports(task.header, self._past.move(task.id, away))
             told += [Send(task.id.client, each) for each in reports]
         given = [handover(task, *self._seen()) for task in run]

@@ -26,6 +26,7 @@ class Holdings:
 
     def __init__(self, config: Config, tasks: dict[TaskId, Task]) -> None:
         self._bytes_max = config.within_memory_limit(config.held_bytes_max, LIMITED_SHARE)
+        self._counted_min = min(COUNTED_BYTES_MIN, self._bytes_max)
         self._tasks = tasks
         self._held: deque[tuple[TaskId, int]] = deque()
         self._nbytes = 0
@@ -41,7 +42,7 @@ class Holdings:
         """It has read its references, and is about to be queued."""
         assert task.resolved is not None
         nbytes = sum(map(private_bytes, self._new_in(task.resolved)))
-        if nbytes < COUNTED_BYTES_MIN:
+        if nbytes < self._counted_min:
             return
         if self.has_room(nbytes) or not self._held or not _may_let_go(task):
             self._held.append((task.id, nbytes))

@@ -133,6 +133,14 @@ class KeptEntries:
         """Keep nothing of this place after all."""
         self.entries.get(attempt, NOTHING).pop(where, None)
 
+    def take_back(self, attempt: Attempt, places: list[Place]) -> None:
+        """The attempt has not read these after all, nor is anything due for them."""
+        if places and (before := self.entries.pop(attempt, None)) is not None:
+            for where in places:
+                before.pop(where, None)
+            for where, entry in before.items():
+                self.keep(attempt, where, entry, False, is_atomic=bool(before.transactions))
+
     # ------------------------------------------------------------ the end
 
     def end(self, attempt: Attempt) -> None:

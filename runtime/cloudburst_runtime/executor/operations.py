@@ -154,6 +154,16 @@ class Operations:
             return self._read_in_turn(task, InTurn(keys, floor), wait, seen, now)
         return self._read_cache(task, keys, floor, wait, seen, now)
 
+    def wait_for(self, task: Task, keys: list[str], answered: Answered, now: Millis) -> Effects:
+        """As `read`, until these keys exist; but the task sees nothing of them yet, and has nothing fixed."""
+
+        def come(result: Any, later: Millis) -> Effects:
+            task.reading = 0
+            return answered(result, later)
+
+        task.misses += len(keys)
+        return self._read_cache(task, keys, self.levels.floor(task), True, come, now)
+
     def _read_in_turn(self, task: Task, read: InTurn, wait: bool, then: Answered, now: Millis) -> Effects:
         def found(result: Any, later: Millis) -> Effects:
             if isinstance(result, Failure):

@@ -12,10 +12,12 @@ does not grow with the keys of the store, but with those causal ones that the ca
 
 from __future__ import annotations
 
+from typing import cast
+
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Terms
-from cloudburst_runtime.executor.snapshots import Snapshots
+from cloudburst_runtime.executor.snapshots import Snapshots, is_fixed_at
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.lattices import LWW, AnyLattice, Causal, Custom
 from cloudburst_runtime.levels import CAUSAL, DEPENDENT, REPEATABLE
@@ -67,6 +69,27 @@ class Levels:
             self.begin(task, task.header.session)
         if task.session is not None and task.own is None and self._snapshots.agreement.is_apart(task):
             task.own = {}
+
+    def unread(self, task: Task, stays: bool) -> None:
+        """A queued task is to read its references anew: here if it ``stays``, else where it is handed to.
+
+        What it has fixed of them would be kept meanwhile, and shown to later steps in place of what its
+        function has got. It is taken back, unless steps beside this one may have read it, and then holds for
+        the task, too. Nor is it if the task stays, and has waited for a key that an earlier step had missed.
+        """
+        read, own, snapshots = task.session, task.own, self._snapshots
+        if read is None or read.level not in REPEATABLE or not snapshots.agreement.is_alone(task):
+            return
+        came = self._begin_anew(task)
+        if stays and not all(is_fixed_at(read, key, fix) for key, fix in came.fixed.items()):
+            task.session, task.own = read, own
+        else:
+            snapshots.unread(task.id[:3], read, came)
+
+    def _begin_anew(self, task: Task) -> Session:
+        task.session, task.own = None, None
+        self.ready(task)
+        return cast(Session, task.session)
 
     @staticmethod
     def undo_try(task: Task) -> None:

@@ -29,7 +29,7 @@ from cloudburst_runtime.executor.recalls import NOTHING_DUE, Reading, Recalls
 from cloudburst_runtime.executor.tasks import Attempt, Task
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.lattices.wrap import is_lost
-from cloudburst_runtime.messages import Due, Entry, Failure, Fix, Recalled
+from cloudburst_runtime.messages import Due, Entry, Failure, Fix, Recalled, Session
 from cloudburst_runtime.vectors import Vector
 
 Effects = list[Any]
@@ -171,6 +171,11 @@ class Snapshots:
             if key not in session.fixed:
                 entries[place(key, session) if session.wrote else (key, ())] = entry
                 session.fixed[key] = Fix(entry.version, self._name)
+
+    def unread(self, attempt: Attempt, read: Session, came: Session) -> None:
+        """Keep nothing of what a step has ``read`` beyond the session that it ``came`` with."""
+        new = [key for key, fix in read.fixed.items() if not is_fixed_at(came, key, fix)]
+        self.keeping.take_back(attempt, [place(key, read) for key in new])
 
     # ------------------------------------------------------------ what is looked for
 
@@ -372,6 +377,11 @@ class Snapshots:
     def _attempts(self) -> list[Attempt]:
         """Those for which something is kept here."""
         return [*self.kept, *self.holder.attempts, *self.recalls.astray, *self.claims.attempts]
+
+
+def is_fixed_at(session: Session, key: str, fix: Fix) -> bool:
+    """Whether a session reads this version of a key."""
+    return key in session.fixed and session.fixed[key].version == fix.version
 
 
 def _apart(key: str) -> str:

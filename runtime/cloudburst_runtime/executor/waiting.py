@@ -21,16 +21,17 @@ from cloudburst_runtime.executor.ahead import ReadAhead
 from cloudburst_runtime.executor.catalog import Catalog, FunctionKey
 from cloudburst_runtime.executor.fetches import Fetches
 from cloudburst_runtime.executor.holdings import Holdings
-from cloudburst_runtime.executor.operations import Operations
+from cloudburst_runtime.executor.operations import Answered, Operations
 from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.runner import Runner
-from cloudburst_runtime.executor.tasks import Attempt, Known, Task
+from cloudburst_runtime.executor.tasks import LET_GO, Attempt, Known, Task
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import Failure, Kept, Pin, UnderWay
 
 Effects = list[Any]
 Fail: TypeAlias = Callable[[Task, Failure, Millis], Effects]
+Read: TypeAlias = Callable[[Task, list[str], Answered, Millis], Effects]
 Referred: TypeAlias = tuple[PeerName, tuple[str, ...]]
 """Keys that tasks refer to; at ``atomic`` also their client, whose word a read that goes astray waits for."""
 
@@ -140,6 +141,8 @@ class Waiting:
                 return self._fetch(task, key, now)
         if task.resolved:
             self._holdings.note_ready(task)
+            if task.resolved is LET_GO:
+                self._operations.levels.unread(task, stays=True)
         if task.is_let_through:
             self.ahead.note_queued(task)
         return self._ready(task, now)
@@ -176,17 +179,18 @@ class Waiting:
             return effects + self._ask_later(now) if task.reading else effects
         if self._operations.resolve(task, refs):
             return self.advance(task, now)
-        absent = self._operations.absent(task, keys) if len(keys) > 1 and task.session is None else []
+        absent = self._operations.absent(task, keys) if len(keys) > 1 else []
         lacks_some = 0 < len(absent) < len(keys)
+        read: Read = partial(self._operations.read, wait=True)
         if lacks_some:  # a read of all would hold the others for as long as it waits
-            keys, resolved = absent, partial(self._has_come, task)
+            keys, read, resolved = absent, self._operations.wait_for, partial(self._has_come, task)
         referred = (task.id.client if self._operations.levels.level(task) == "atomic" else "", tuple(keys))
         behind = self._behind.get(referred)
         if behind is not None:
             behind.append(task.id)
             return self._ask_later(now)
         if lacks_some or not self.ahead.applies(task, self._queue.count + len(self._readers)):
-            return self._read_first(task, referred, resolved, now)
+            return self._read_first(task, referred, read, resolved, now)
         effects = self._read_ahead(task, referred, now) if self.ahead.admit(task, self._reads_on) else []
         return effects + self._ask_later(now) + self._look_later(now)
 
@@ -194,7 +198,7 @@ class Waiting:
         return self._fail(task, result, now) if isinstance(result, Failure) else self.advance(task, now)
 
     def _read_first(
-        self, task: Task, referred: Referred, resolved: Callable[[Any, Millis], Effects], now: Millis
+        self, task: Task, referred: Referred, read: Read, resolved: Answered, now: Millis
     ) -> Effects:
         """Read for a task what others may want as well; mostly it is held then."""
         self._behind[referred], self._readers[task.id] = deque(), referred
@@ -203,7 +207,7 @@ class Waiting:
             del self._readers[task.id]
             return resolved(result, later) + self._go_on(referred, later)
 
-        effects = self._operations.read(task, list(referred[1]), answered, now, wait=True)
+        effects = read(task, list(referred[1]), answered, now)
         return effects + self._ask_later(now) if task.reading else effects
 
     def _go_on(self, referred: Referred, now: Millis) -> Effects:
@@ -225,6 +229,11 @@ class Waiting:
         self.ahead.note_read(task)
         referred = self._readers.pop(task.id, None)
         return effects if referred is None else effects + self._go_on(referred, now)
+
+    def note_handed(self, task: Task) -> None:
+        """A queued task goes to another executor, and reads its references there."""
+        if task.resolved is not None:
+            self._operations.levels.unread(task, stays=False)
 
     # ------------------------------------------------------------ behind a long queue
 
