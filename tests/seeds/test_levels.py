@@ -8,6 +8,8 @@ from cloudburst_runtime.levels import CAUSAL, LEVELS
 from cloudburst_runtime.sim import faults
 from cloudburst_runtime.sim.run import (
     BLOCKS,
+    GIVEN,
+    WITH_GIVEN,
 )
 from tests.simulating import LEVEL_SEEDS, STORES_SEEDS, Came, check, ran
 
@@ -23,6 +25,7 @@ OVERTAKING_SEEDS = 4
 CHAINS_SEEDS = 4
 VOLLEYS_SEEDS = 3
 FUSED_SEEDS = 3
+GIVEN_SEEDS = 2
 
 
 @pytest.mark.parametrize("level", LEVELS)
@@ -51,6 +54,14 @@ def test_levels_keep_their_promise_when_a_dag_is_one_task(level):
         check(seed, f"{level}/fused")
     check(FUSED_SEEDS, f"{level}/fused/stores")
     assert sum(ran(seed, f"{level}/fused").met["fused"] for seed in range(FUSED_SEEDS)) > 10
+
+
+@pytest.mark.parametrize("level", LEVELS)
+def test_levels_keep_their_promise_of_references_and_of_keys_that_are_read_together(level):
+    runs = [(seed, level + GIVEN + more) for seed in range(GIVEN_SEEDS) for more in WITH_GIVEN]
+    for seed, scenario in runs:
+        check(seed, scenario)
+    assert sum(ran(*each).met["let go"] for each in runs) > 5
 
 
 @pytest.mark.parametrize("level", LEVELS)

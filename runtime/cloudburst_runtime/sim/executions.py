@@ -41,10 +41,11 @@ def at(level: str) -> Callable[[World], list[str]]:
 
 def fused_at(level: str) -> Callable[[World], list[str]]:
     """The same with functions that are known to use nothing but the store, so that chains are one task."""
-    return partial(drive, level, one, set_up=_set_up_fusible)
+    return partial(drive, level, one, set_up=set_up_fusible)
 
 
-def _set_up_fusible(visitor: Visitor) -> None:
+def set_up_fusible(visitor: Visitor) -> None:
+    """Register functions that are known to use nothing but the store."""
     visitor.client.asks_for_keys = True
     visitor.set_up(library_use="store")
 

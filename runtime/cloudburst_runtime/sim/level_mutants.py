@@ -53,6 +53,18 @@ class _Overwriting(_AtLevel):
     levels = _BlindLevels
 
 
+class _Clinging(_AtLevel):
+    def mutate(self, snapshots: Any) -> None:
+        snapshots.unread = lambda attempt, read, came: None
+
+
+class _AllAtOnce(_AtLevel):
+    def mutate(self, snapshots: Any) -> None:
+        operations: Any = self.operations
+        read = operations._read_cache
+        operations._read_in_turn = lambda task, turns, *rest: read(task, turns.wanted, turns.floor, *rest)
+
+
 class _Deciding(_AtLevel):
     def mutate(self, snapshots: Any) -> None:
         snapshots.agreement.decides = lambda task: True
@@ -240,6 +252,14 @@ LEVEL_MUTANTS: dict[str, Mutant] = {
     "level-sees-nothing": Mutant("a session forgets what it has read", executor=_Overwriting, scenario="sk"),
     "level-depends-on-nothing": Mutant(
         "reads ignore what they depend on", executor=_Independent, scenario="dsc"
+    ),
+    "level-reads-at-once": Mutant(
+        "keys that are read together ignore what the others depend on",
+        executor=_AllAtOnce,
+        scenario="dsc/given/stores",
+    ),
+    "snapshot-outlives-step": Mutant(
+        "what a step has read stays where it was queued", executor=_Clinging, scenario="atomic/given"
     ),
     "snapshot-skipped": Mutant("a repeated read takes what is there", executor=_Unrepeating, scenario="dsrr"),
     "snapshot-not-agreed": Mutant("parallel steps fix versions alone", executor=_Deciding, scenario="dsrr"),

@@ -35,6 +35,13 @@ class Get(NamedTuple):
     siblings: bool = False
 
 
+class GetAll(NamedTuple):
+    """Read the lattices of several keys at once; ``is_judged``: as reads of one after the other."""
+
+    keys: list[str]
+    is_judged: bool = True
+
+
 class Put(NamedTuple):
     """Write a key."""
 
@@ -91,7 +98,7 @@ class Who(NamedTuple):
     address: str
 
 
-Request: TypeAlias = Get | Put | Tell | Listen | Sleep | Await
+Request: TypeAlias = Get | GetAll | Put | Tell | Listen | Sleep | Await
 Steps: TypeAlias = Generator[Request, Any, Any]
 Program: TypeAlias = Callable[..., Steps]
 
@@ -169,7 +176,10 @@ def visit(who: Who, script: list[list[Any]], *args: Any) -> Steps:
         if kind == "raise":
             raise ValueError(f"{who.name} gives up")
         yield Sleep(1.0)
-        yield Put(key, f"{value}/{who.attempt}") if kind == "put" else Get(key, kind == "siblings")
+        if kind == "all":
+            yield GetAll(key)
+        else:
+            yield Put(key, f"{value}/{who.attempt}") if kind == "put" else Get(key, kind == "siblings")
     return who.name
 
 
@@ -293,6 +303,11 @@ def arguments(task: Task) -> list[Any]:
         value = decode(trigger.value)
         args.extend(value if type(value) is tuple else [value])
     return args
+
+
+def is_visit(task: Task) -> bool:
+    """Whether its program is `visit`."""
+    return task.function is not None and task.function.payload == b"visit"
 
 
 def begin(tasks: list[Task], address: str) -> Steps:

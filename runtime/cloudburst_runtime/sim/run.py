@@ -22,6 +22,7 @@ from cloudburst_runtime.sim import (
     nested,
     overtaking,
     races,
+    references,
     restarts,
     shuffles,
     sticking,
@@ -163,6 +164,10 @@ NESTED = "nested"
 AHEAD = "/ahead"
 """After the name of a scenario: one call at a time reads its references ahead."""
 
+GIVEN = "/given"
+"""After a level: functions are given keys by reference; on odd seeds, queued calls let go of the values."""
+WITH_GIVEN = ("", STORES, FUSED)
+
 FIRST = "/first"
 """After the name of a scenario: calls that have waited for their lease leave together."""
 
@@ -224,6 +229,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     **{level + FUSED + stores: executions.fused_at(level) for stores in ("", STORES) for level in LEVELS},
     **{level + OVERTAKING: overtaking.at(level) for level in LEVELS},
     **{level + VOLLEYS: volleys.at(level) for level in LEVELS},
+    **{level + GIVEN + more: references.at(level, FUSED in more) for more in WITH_GIVEN for level in LEVELS},
     **{level + CHAINS: partial(chains.drive, level) for level in LEVELS if level in CAUSAL},
     **{level + RESTARTS: restarts.at(level) for level in LEVELS},
     **{level + ESTATES: restarts.at(level, several=True) for level in LEVELS},
@@ -318,6 +324,8 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = replace(config, function_versions_max=2)
     if scenario.startswith(NESTED):
         config = nested.KINDS[scenario.removeprefix(f"{NESTED}/")].configured(seed, config)
+    if GIVEN in scenario and seed % 2:
+        config = replace(config, held_bytes_max=0)
     if HEAVY in scenario:
         config = replace(config, records_bytes_max=0)
     return plan, config

@@ -15,9 +15,10 @@ from cloudburst_runtime.executor import limits
 from cloudburst_runtime.executor.functions import versions_of
 from cloudburst_runtime.executor.fusion import Walk
 from cloudburst_runtime.executor.session import Levels
-from cloudburst_runtime.executor.tasks import LEFT_OUT, Op, Outcome, Task, wanted_of
+from cloudburst_runtime.executor.tasks import LEFT_OUT, LET_GO, Op, Outcome, Task, wanted_of
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.lattices.wrap import delta, reveal, siblings
+from cloudburst_runtime.levels import CAUSAL
 from cloudburst_runtime.messages import Failure, Overdue
 from cloudburst_runtime.sim import programs
 from cloudburst_runtime.sim.history import Act, Spot
@@ -52,6 +53,7 @@ class UserCode:
         self._turn = 0
         self._asked = (0, "")
         self._asking: int | None = None
+        self._together: list[str] = []
         self._listening = False
         self._over = self._is_timed = False
 
@@ -69,13 +71,27 @@ class UserCode:
         self._served = wanted_of(self.tasks)
         self.world.begun += [(task.id.client, task.id.number, task.id.node) for task in self._served]
         address = self.process.core.mail_id(self.tasks[0])
-        self._steps = programs.begin(self._served, address)
+        self._steps = self._program(address)
         self._load_ms = time_to_load(self.process, versions_of(self.tasks[0])[0])
         if self._load_ms:
             self._continue(self._load_ms, self._start_time)
         else:
             self._start_time()
             self._resume(self._turn, None)
+
+    def _program(self, address: str) -> programs.Steps:
+        """That of its function, after the references; what those give to a ``visit`` is judged as a read."""
+        task = self.tasks[0]
+        refs = [] if task.args is None else task.args.refs
+        if task.resolved is LET_GO:
+            self.world.met["let go"] += 1
+            found = yield programs.GetAll([ref.key for ref in refs], is_judged=False)
+            if isinstance(found, Failure) or None in found:
+                raise ValueError(f"its references cannot be read again: {found}")
+            task.resolved = self._asker.resolved = dict(zip((ref.slot for ref in refs), found, strict=True))
+        if task.resolved and programs.is_visit(task):
+            self._note_reads([ref.key for ref in refs], [task.resolved[ref.slot] for ref in refs])
+        return (yield from programs.begin(self._served, address))
 
     def _start_time(self) -> None:
         function = self.tasks[0].function
@@ -156,6 +172,8 @@ class UserCode:
             if request.lattice is None:
                 self._begun(Act("put", request.key, request.value))
             self._put(request)
+        elif isinstance(request, programs.GetAll):
+            self._get_all(request)
         elif isinstance(request, programs.Tell):
             self._do("send", request.to, encode(request.body))
         else:
@@ -172,6 +190,19 @@ class UserCode:
             self._continue(STEP_MS, lambda: self._ended(revealed(found, request.siblings)))
         else:
             self._do("siblings" if request.siblings else "read", [request.key])
+
+    def _get_all(self, request: programs.GetAll) -> None:
+        self._together = request.keys if request.is_judged else []
+        found = self.process.core.operations.held(self._asker, request.keys)
+        if found is not None:
+            self._continue(STEP_MS, lambda: self._shown("all", found))
+        else:
+            self._do("all", request.keys)
+
+    def _note_reads(self, keys: list[str], found: list[Any]) -> None:
+        for key, lattice in zip(keys, found, strict=False):
+            self._begun(Act("get", key, siblings=self.level in CAUSAL))
+            self._ended(revealed([lattice], self.level in CAUSAL))
 
     def _put(self, request: programs.Put) -> None:
         core = self.process.core
@@ -204,11 +235,12 @@ class UserCode:
         self._turn += 1
         self.process.ops += 1
         self._asked = (self.process.ops, kind)
-        asked = "read" if kind == "siblings" else kind
+        asked = "read" if kind in ("siblings", "all") else kind
         self.process.take(Op(self._asker, self.process.ops, asked, arguments))
 
-    @staticmethod
-    def _shown(kind: str, result: Any) -> Any:
+    def _shown(self, kind: str, result: Any) -> Any:
+        if kind == "all" and not isinstance(result, Failure):
+            self._note_reads(self._together, result)
         return revealed(result, kind == "siblings") if kind in ("read", "siblings") else result
 
     def _listen(self, span: Millis) -> None:

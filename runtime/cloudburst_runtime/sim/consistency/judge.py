@@ -16,6 +16,8 @@ atomic  as lww, in a client's block as of its begin; an execution's writes are s
 
 from __future__ import annotations
 
+from collections.abc import Container
+
 from cloudburst_runtime.sim.consistency import atomic, causal, guarantees, siblings, survival
 from cloudburst_runtime.sim.consistency.counterexample import explained
 from cloudburst_runtime.sim.consistency.order import Causality
@@ -57,16 +59,18 @@ PROMISES: dict[str, tuple[Check, ...]] = {
 }
 
 
-def judge(record: Record, level: str) -> list[tuple[Check, Violation]]:
+def judge(record: Record, level: str, but: Container[Check] = ()) -> list[tuple[Check, Violation]]:
     """Whatever breaks the promise of a level, with the check that found it."""
     causality = Causality(record.at(level))
-    return [(check, violation) for check in PROMISES[level] for violation in check(causality)]
+    checks = [check for check in PROMISES[level] if check not in but]
+    return [(check, violation) for check in checks for violation in check(causality)]
 
 
-def broken(history: History) -> list[str]:
+def broken(history: History, but: Container[Check] = ()) -> list[str]:
     """What is wrong with a history, at each level that is in it: of each check the first counter-example.
 
     Whether everything succeeds once all has healed is asked of histories that say when that was.
+    ``but``: checks that are left out.
     """
     record = Record.of(history)
     healed = any(event.kind == survival.HEALED for event in history.events)
@@ -74,7 +78,7 @@ def broken(history: History) -> list[str]:
     for level in PROMISES:
         if any(access.level == level for access in record):
             first: dict[Check, Violation] = {}
-            for check, violation in judge(record, level):
+            for check, violation in judge(record, level, but):
                 first.setdefault(check, violation)
             found += [f"{level}: {explained(record.at(level), *each)}" for each in first.items()]
     return found
