@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import traceback
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -15,7 +17,7 @@ from cloudburst_runtime.effects import Received
 from cloudburst_runtime.ids import HybridClock
 from cloudburst_runtime.lattices import Max
 from cloudburst_runtime.lattices.wrap import reveal
-from cloudburst_runtime.messages import Entry, Get, GetReply, Update
+from cloudburst_runtime.messages import Entry, Get, GetReply, Members, Ring, Update
 from tests.executor_bench import messages
 from tests.levels_world import Cluster
 
@@ -56,30 +58,51 @@ def test_a_function_finds_what_the_keys_before_depend_on(level, seen):
     assert [*map(reveal, cluster.replies[cluster.ask("e1", "read", ["y", "x"])])] == ["y2", seen]
 
 
-def test_thousands_of_keys_that_have_changed_in_their_order_are_no_deep_recursion():
-    cluster, keys = Cluster(), [f"k{number}" for number in range(2_000)]
+def test_a_reference_whose_key_is_gone_by_a_later_round_is_waited_for():
+    cluster, answers = Cluster(), []
+    cluster.outside("y", "y1", 1)
+    cluster.start("dsc")
+    assert [cluster.get("e1", key) for key in "yx"] == ["y1", None]
+    read, operations = InTurn(["y", "x"], {}), cluster.executors["e1"].operations
+    read.wanted = ["y"]  # as in a round that has got narrow
+    task = cluster.running("e1")
+    cluster.perform(
+        "e1", operations._read_in_turn(task, read, True, lambda *got: answers.append(got) or [], 0)
+    )
+    cluster.settle()
+    assert not answers
+    cluster.outside("x", "x2", 2)
+    assert [reveal(entry.lattice) for entry in answers[0][0]] == ["y1", "x2"]
+
+
+def test_rounds_that_the_cache_answers_are_no_recursion(monkeypatch):
+    """There are hundreds if thousands of keys have changed in their order."""
+    cluster, keys, depths = Cluster(), [f"k{number}" for number in range(100)], []
     for stamp, key in enumerate(keys, 1):
         cluster.outside(key, 0, stamp)
     cluster.start("dsc")
     cluster.ask("e1", "read", keys)
-    read, replies = InTurn(keys, {}), []
-    read.take([Entry(0, None, {"node": 1})])  # as after a round in which the first had changed
-    operations = cluster.executors["e1"].operations
-    operations._read_in_turn(
-        cluster.running("e1"), read, False, lambda found, _: replies.append(found) or [], 0
-    )
-    assert len(replies[0]) == len(keys)
+
+    def take_one(read, entries):
+        depths.append(len(traceback.extract_stack()))
+        read.found += entries[:1]
+        read.wanted = keys[len(read.found) :]
+
+    monkeypatch.setattr(InTurn, "take", take_one)
+    assert len(cluster.replies[cluster.ask("e1", "read", keys)]) == len(depths) == len(keys)
+    assert len(set(depths)) == 1
 
 
-@pytest.mark.parametrize(("level", "rounds"), [("sk", 1), ("dsc", 2)])
-def test_and_so_does_a_session_of_the_notebook(level, rounds):
+@pytest.mark.parametrize(("level", "stores", "rounds"), [("sk", 2, 1), ("dsc", 1, 1), ("dsc", 2, 2)])
+def test_a_session_of_the_notebook_asks_again_unless_one_store_has_answered(level, stores, rounds):
     client, asked = Requests(Config(), "c1", HybridClock(0)), []
+    if stores > 1:
+        client.handle(Received("node", Ring(1, Members(["node", "s2"]), 2, live=["node", "s2"])), 0)
     effects = client.on_store(Store(client.next_req(), "read", (["y", "x"],), ClientSession(level)), {}, 0)
     while gets := messages(effects, Get):
-        [(_, get)] = gets
-        asked.append(get.keys)
-        entries = [Entry(0, Max(len(asked)), {"node": 3}) for _ in get.keys]
-        effects = client.handle(Received("node", GetReply(get.req, entries, 3)), 0)
+        asked += [key for _, get in gets for key in get.keys]
+        for store, get in gets:
+            entries = [Entry(0, Max(asked.count(key)), {store: 3}) for key in get.keys]
+            effects = client.handle(Received(store, GetReply(get.req, entries, 3)), 0)
     [answer] = [effect for effect in effects if isinstance(effect, Answered)]
-    assert asked == [["y", "x"], ["x"]][:rounds]
     assert answer.answer == [Max(1), Max(rounds)]

@@ -214,6 +214,13 @@ def test_a_value_that_was_lost_on_its_way_is_asked_for_plain(memory: Memory) -> 
     np.testing.assert_array_equal(reveal(answer.result[0].lattice), ARRAY)
 
 
+def test_a_client_then_asks_for_the_others_again_so_that_all_are_of_one_moment(memory: Memory) -> None:
+    core = cache(caching=False)
+    get = get_of(core.read(5, ["k", "small"], {}, 0.0))
+    entries: list[Entry | None] = [Entry(0, lost(memory, 1, 7)), Entry(0, LWW(7, "w", encode(1)))]
+    assert get_of(core.handle(Received("node", GetReply(get.req, entries, 1)), 0.0)).keys == ["k", "small"]
+
+
 def test_a_lost_update_ends_the_holding(memory: Memory) -> None:
     core = cache()
     sends = sent(core.read(5, ["k"], 0, 0.0))

@@ -231,7 +231,8 @@ class Requests:
             session.wrote(keys[0], result, floor)
             return [Answered(op, None)]
         assert isinstance(result, list), answer
-        if (in_turn := asked.in_turn) is not None:
+        in_turn = asked.in_turn
+        if in_turn is not None and not self.store.has_one_store:  # one answers with what it has at one moment
             in_turn.take(result)
             if in_turn.wanted:
                 self._asked[op] = asked
