@@ -242,7 +242,7 @@ def test_a_home_says_that_it_cannot_know_for_an_executor_is_lost(cluster):
     cluster.outside("k", "new", 2)
     keep_back(cluster, Claim, Recalled)
     start = {"node": 1}
-    recall = Recall(7, "e4", "c1", 1, 0, "k", fix=True, start=start, beside=["e2", "e3", "e4"])
+    recall = Recall(7, "e4", "c1", 1, 0, "k", fix=True, start=start, beside=["e2", "e3"])
     cluster.tell("e4", "e2", recall)
     cluster.perform("e2", cluster.executors["e2"].handle(PeerLost("e3"), cluster.now))
     cluster.settle()

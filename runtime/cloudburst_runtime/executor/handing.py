@@ -125,7 +125,7 @@ class Handing:
         return [sending(place, given[0] if len(given) == 1 else Handovers(given)), *told]
 
     def _send_convoy(self, tasks: list[Task], place: PeerName) -> Effects:
-        """The same of like calls."""
+        """The same of like calls. No step follows these, and none is at ``atomic``: so nothing is unread."""
         message = convoys.convoy(tasks, self._runner.queue.count + self._runner.chunks.elsewhere)
         ids = [task.id for task in tasks]
         for task_id in ids:

@@ -100,8 +100,7 @@ class Holder:
         def admitted(entry: Entry | None, later: Millis) -> Effects:
             if entry is None or not is_contested(entry, message.start, bool(message.wrote)):
                 return settled(entry, later)
-            others = [name for name in message.beside if name != message.sender]
-            return self._claims.decide(attempt, message.key, others, entry, decided, later)
+            return self._claims.decide(attempt, message.key, message.beside, entry, decided, later)
 
         def decided(entry: Entry | None, later: Millis) -> Effects:
             return self._settle(message, entry, {}, lost=entry is None)

@@ -26,7 +26,7 @@ class Holdings:
 
     def __init__(self, config: Config, tasks: dict[TaskId, Task]) -> None:
         self._bytes_max = config.within_memory_limit(config.held_bytes_max, LIMITED_SHARE)
-        self._counted_min = min(COUNTED_BYTES_MIN, self._bytes_max)
+        self._counted_min = min(COUNTED_BYTES_MIN, self._bytes_max)  # as in the simulator, with small values
         self._tasks = tasks
         self._held: deque[tuple[TaskId, int]] = deque()
         self._nbytes = 0

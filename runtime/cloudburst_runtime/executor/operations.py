@@ -31,7 +31,7 @@ from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import Vector, joined
 
 Effects = list[Any]
-Answered: TypeAlias = Callable[[Any, Millis], Effects]
+OnAnswer: TypeAlias = Callable[[Any, Millis], Effects]
 
 
 class Operations:
@@ -62,7 +62,7 @@ class Operations:
     ) -> None:
         self.next_req: Callable[[], int] = itertools.count(1).__next__
         self.cache = CacheCore(config, name, clock, True, self.next_req, is_amid)
-        self.pending: dict[int, Answered] = {}
+        self.pending: dict[int, OnAnswer] = {}
         self._name = name
         self._clock = clock
         self._runner = runner
@@ -93,7 +93,7 @@ class Operations:
 
     # ------------------------------------------------------------ the store
 
-    def begin(self, answered: Answered) -> int:
+    def begin(self, answered: OnAnswer) -> int:
         """A new operation for the cache; ``answered`` gets its result."""
         op = self.next_req()
         self.pending[op] = answered
@@ -154,17 +154,7 @@ class Operations:
             return self._read_in_turn(task, InTurn(keys, floor), wait, seen, now)
         return self._read_cache(task, keys, floor, wait, seen, now)
 
-    def wait_for(self, task: Task, keys: list[str], answered: Answered, now: Millis) -> Effects:
-        """As `read`, until these keys exist; but the task sees nothing of them yet, and has nothing fixed."""
-
-        def come(result: Any, later: Millis) -> Effects:
-            task.reading = 0
-            return answered(result, later)
-
-        task.misses += len(keys)
-        return self._read_cache(task, keys, self.levels.floor(task), True, come, now)
-
-    def _read_in_turn(self, task: Task, read: InTurn, wait: bool, then: Answered, now: Millis) -> Effects:
+    def _read_in_turn(self, task: Task, read: InTurn, wait: bool, then: OnAnswer, now: Millis) -> Effects:
         def found(result: Any, later: Millis) -> Effects:
             if isinstance(result, Failure):
                 return then(result, later)
@@ -180,7 +170,7 @@ class Operations:
         return self._read_cache(task, read.wanted, read.floor, wait, found, now)
 
     def _read_cache(
-        self, task: Task, keys: list[str], floor: Vector, wait: bool, then: Answered, now: Millis
+        self, task: Task, keys: list[str], floor: Vector, wait: bool, then: OnAnswer, now: Millis
     ) -> Effects:
         op = task.reading = self.begin(then)
         return self.pass_on(self.cache.read(op, keys, floor, now, wait), now)

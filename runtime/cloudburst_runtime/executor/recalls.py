@@ -13,7 +13,6 @@ from typing import Any
 import msgspec
 
 from cloudburst_runtime.effects import Send, SetTimer
-from cloudburst_runtime.executor.agreement import Claims
 from cloudburst_runtime.executor.kept import place
 from cloudburst_runtime.executor.tasks import Attempt, Task
 from cloudburst_runtime.ids import Millis, PeerName
@@ -79,8 +78,6 @@ class Recalls:
         The first interval after which an unanswered recall is sent again.
     next_req
         The source of request numbers.
-    claims
-        Told which keys are left to a call's home.
     cached
         What the executor's cache has of a key, however old.
     """
@@ -90,13 +87,11 @@ class Recalls:
         name: PeerName,
         resend_ms: Millis,
         next_req: Callable[[], int],
-        claims: Claims,
         cached: Callable[[str], Entry | None],
     ) -> None:
         self._name = name
         self._resend_ms = resend_ms
         self._next_req = next_req
-        self._claims = claims
         self._cached = cached
         self._asked: Unanswered[Asked] = Unanswered(resend_ms)
         self._astray: dict[Attempt, Astray] = {}
@@ -114,17 +109,19 @@ class Recalls:
 
     # ------------------------------------------------------------ holders
 
-    def ask(self, reading: Reading, key: str, holder: PeerName, now: Millis, fix: bool = False) -> Effects:
-        """Ask a holder for what the reading's call reads of a key; ``fix``: which the holder may decide."""
-        session, attempt = reading.session, reading.attempt
+    def ask(
+        self, reading: Reading, key: str, holder: PeerName, now: Millis, beside: list[PeerName] | None = None
+    ) -> Effects:
+        """Ask a holder for what the reading's call reads of a key. With ``beside``, the executors that may
+        have read it by themselves, the holder is to fix that if need be."""
+        session, attempt, fix = reading.session, reading.attempt, beside is not None
         floor, wait = reading.task.floor, fix and reading.wait
         wrote = dict(place(key, session)[1])
         recall = Recall(self._next_req(), self._name, *attempt, key, wrote, fix, floor, wait)
         reading.recalls.append(recall.req)
         recall.session = _due(session, key) if fix else None
-        if fix and session.start:
-            recall.start, recall.beside = session.start, session.beside
-            self._claims.give(attempt, key)
+        if beside is not None:
+            recall.start, recall.beside = session.start, beside
         at_hand = self._cached(key)
         if at_hand is not None and at_hand.lattice is not None:
             recall.has = at_hand.version

@@ -12,8 +12,6 @@ does not grow with the keys of the store, but with those causal ones that the ca
 
 from __future__ import annotations
 
-from typing import cast
-
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Terms
@@ -73,23 +71,19 @@ class Levels:
     def unread(self, task: Task, stays: bool) -> None:
         """A queued task is to read its references anew: here if it ``stays``, else where it is handed to.
 
-        What it has fixed of them would be kept meanwhile, and shown to later steps in place of what its
-        function has got. It is taken back, unless steps beside this one may have read it, and then holds for
-        the task, too. Nor is it if the task stays, and has waited for a key that an earlier step had missed.
+        What it has fixed of them is taken back. Else it would be kept meanwhile, and shown to later steps in
+        place of what its function gets. Not so if steps beside this one may have read it: then it holds.
         """
-        read, own, snapshots = task.session, task.own, self._snapshots
+        read, snapshots = task.session, self._snapshots
         if read is None or read.level not in REPEATABLE or not snapshots.agreement.is_alone(task):
             return
-        came = self._begin_anew(task)
+        came = _came_with(task)
         if stays and not all(is_fixed_at(read, key, fix) for key, fix in came.fixed.items()):
-            task.session, task.own = read, own
-        else:
-            snapshots.unread(task.id[:3], read, came)
-
-    def _begin_anew(self, task: Task) -> Session:
-        task.session, task.own = None, None
-        self.ready(task)
-        return cast(Session, task.session)
+            return  # it has waited for a key that an earlier step had missed, and would now miss it, too
+        task.session = came
+        if task.own:
+            task.own = {}
+        snapshots.unread(task.id[:3], read, came)
 
     @staticmethod
     def undo_try(task: Task) -> None:
@@ -246,6 +240,16 @@ class Levels:
             sessions.write_at(session, key, task.id.node)
             if task.own:
                 task.own.pop(key, None)
+
+
+def _came_with(task: Task) -> Session:
+    """A new session for a task that has one input or needs all, as `Levels.ready` makes it."""
+    brought = [trigger.header.session for trigger in task.triggers.values()]
+    first, *others = filter(None, brought if any(brought) else [task.header.session])
+    came = sessions.begun(first)
+    for other in others:
+        sessions.join(came, other)
+    return came
 
 
 def _by_slot(refs: list[Ref], entries: list[Entry] | None) -> dict[int | str, AnyLattice] | None:

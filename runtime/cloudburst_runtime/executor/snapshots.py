@@ -85,7 +85,7 @@ class Snapshots:
         self.kept = self.keeping.entries
         self.claims = Claims(name, resend_ms, next_req)
         self.agreement = Agreement(name, self.claims)
-        self.recalls = Recalls(name, resend_ms, next_req, self.claims, lambda key: cache.peek(key, NO_FLOOR))
+        self.recalls = Recalls(name, resend_ms, next_req, lambda key: cache.peek(key, NO_FLOOR))
         self.admission = Admission(cache, self.keeping, begin, pass_on)
         self.holder = Holder(cache, self.keeping, self.claims, self.admission, begin, pass_on, cancel)
         self._readings: dict[int, Reading] = {}
@@ -112,6 +112,9 @@ class Snapshots:
         found = None if kept is None else kept.get(place(key, session) if session.wrote else (key, ()))
         fix = session.fixed.get(key)
         if fix is not None:
+            if found is not None and found.lattice is None and found.version != fix.version:
+                self.keeping.drop(attempt, place(key, session))  # a step elsewhere has waited for it since
+                found = None
             if found is None:
                 held = self._cache.peek(key, NO_FLOOR)
                 return held if held is not None and held.version == fix.version else None
@@ -187,23 +190,23 @@ class Snapshots:
         distinct = dict.fromkeys(keys)
         reading = self._readings[op] = Reading(op, task, keys, len(distinct), wait)
         self._by_attempt.setdefault(reading.attempt, {})[op] = None
-        lacking: dict[str, bool] = {}
+        lacking: dict[str, Fix | None] = {}
         for key in distinct:
-            entry = self.peek(task, key)
-            absent = entry is not None and entry.lattice is None
-            if entry is not None and not (wait and absent):
+            entry, fix = self.peek(task, key), task.session.fixed.get(key)
+            if entry is not None and not (wait and entry.lattice is None):
                 reading.found[key] = entry
             else:
-                lacking[key] = absent
+                was_missed = entry is not None or (fix is not None and not fix.version)
+                lacking[key] = None if wait and was_missed else fix
         return self._look_further(reading, lacking, now) + self._finish(reading, now)
 
-    def _look_further(self, reading: Reading, lacking: dict[str, bool], now: Millis) -> Effects:
-        """``lacking``: of each key, whether its absence is what is fixed, and the task waits for more."""
-        session, task = reading.session, reading.task
+    def _look_further(self, reading: Reading, lacking: dict[str, Fix | None], now: Millis) -> Effects:
+        """``lacking``: keys with what is to be read of each; None where that is open, as it is again for a
+        key that was missed and is waited for."""
+        task = reading.task
         effects: Effects = []
         here: list[str] = []
-        for key, anew in lacking.items():
-            fix = None if anew else session.fixed.get(key)
+        for key, fix in lacking.items():
             if fix is not None and fix.holder == self._name:
                 why = f"the version of key {key!r} that it reads is no longer kept"
                 effects += self._go_astray(reading, why, now)
@@ -213,21 +216,20 @@ class Snapshots:
                 here.append(key)
             else:
                 effects += self._ask_home(reading, key, now)
-        return effects + self._read_here(reading, here, now) if here else effects
+        return effects + (self._read_here(reading, here, now) if here else [])
 
     def _ask_home(self, reading: Reading, key: str, now: Millis) -> Effects:
-        """The home claims no key from who asks for it. But while one step waits here for its references,
-        another one of the attempt may run: so the key is claimed here, as the home would."""
-        session = reading.session
-        if session.beside:
-            self.claims.give(reading.attempt, key)
-            read = self.keeping.find(reading.attempt, place(key, session))
-            if read is not None and read.lattice is not None:
-                return self._take(reading, key, read, self._name, now)
-        return self.recalls.ask(reading, key, session.home, now, fix=True)
+        """Leave a key to the home, which need not claim it here. Unless another step of the attempt has read
+        it here by itself: that may run while this one waits for its references."""
+        session, attempt = reading.session, reading.attempt
+        if session.start:
+            self.claims.give(attempt, key)  # before the look: see `_unfix`
+        was_read = self.keeping.find(attempt, place(key, session)) is not None
+        beside = [name for name in session.beside if was_read or name != self._name]
+        return self.recalls.ask(reading, key, session.home, now, beside)
 
     def _read_here(self, reading: Reading, keys: list[str], now: Millis) -> Effects:
-        """All in one read: that is one message, and none is fixed, and kept, while another is waited for."""
+        """All in one read: that is one message, and none of these is kept while another is waited for."""
 
         def found(result: Any, later: Millis) -> Effects:
             if isinstance(result, Failure):
@@ -283,7 +285,7 @@ class Snapshots:
             why = _unknown(key) if message.lost else gone
             return self._go_astray(reading, why, now, message.due, message.lost)
         if reading.wait and entry.lattice is None:
-            return self._look_further(reading, {key: True}, now)
+            return self._look_further(reading, {key: None}, now)
         self._cache.observe(key, entry)
         return self._take(reading, key, entry, asked.peer, now)
 
@@ -292,7 +294,9 @@ class Snapshots:
         of which a home knows nothing: neither when it is asked, nor of what it has kept for others."""
         task, session = reading.task, reading.session
         if task.own is not None and key not in session.fixed:
-            reading.found[key] = task.own.setdefault(key, entry)
+            if gives_way(task.own.setdefault(key, entry), entry, reading.wait):
+                task.own[key] = entry
+            reading.found[key] = task.own[key]
             return self._finish(reading, now)
         if session.level == "atomic":
             kept = self.keeping.find(reading.attempt, (key, ()))

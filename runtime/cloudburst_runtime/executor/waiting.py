@@ -17,21 +17,21 @@ from typing import Any, TypeAlias
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
+from cloudburst_runtime.executor import inputs
 from cloudburst_runtime.executor.ahead import ReadAhead
 from cloudburst_runtime.executor.catalog import Catalog, FunctionKey
 from cloudburst_runtime.executor.fetches import Fetches
 from cloudburst_runtime.executor.holdings import Holdings
-from cloudburst_runtime.executor.operations import Answered, Operations
+from cloudburst_runtime.executor.operations import OnAnswer, Operations
 from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.runner import Runner
-from cloudburst_runtime.executor.tasks import LET_GO, Attempt, Known, Task
+from cloudburst_runtime.executor.tasks import LET_GO, Attempt, Task
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import Failure, Kept, Pin, UnderWay
 
 Effects = list[Any]
 Fail: TypeAlias = Callable[[Task, Failure, Millis], Effects]
-Read: TypeAlias = Callable[[Task, list[str], Answered, Millis], Effects]
 Referred: TypeAlias = tuple[PeerName, tuple[str, ...]]
 """Keys that tasks refer to; at ``atomic`` also their client, whose word a read that goes astray waits for."""
 
@@ -122,8 +122,8 @@ class Waiting:
             if task.header.plan < 0:
                 task.function = self._catalog.use((known.plan.target, task.header.plan))
             task.hurry(self._name)
-        if not (task.started if known.single else _take_inputs(task, known)):
-            failure = _nothing_valid(task, known)
+        if not (task.started if known.single else inputs.take(task, known)):
+            failure = inputs.nothing_valid(task, known)
             if failure is not None:
                 return self._fail(task, failure, now)
             return self._ask_later(now) + self._tell_later(task, now)
@@ -181,25 +181,22 @@ class Waiting:
             return self.advance(task, now)
         absent = self._operations.absent(task, keys) if len(keys) > 1 else []
         lacks_some = 0 < len(absent) < len(keys)
-        read: Read = partial(self._operations.read, wait=True)
         if lacks_some:  # a read of all would hold the others for as long as it waits
-            keys, read, resolved = absent, self._operations.wait_for, partial(self._has_come, task)
+            keys, resolved = absent, partial(self._has_come, task)
         referred = (task.id.client if self._operations.levels.level(task) == "atomic" else "", tuple(keys))
         behind = self._behind.get(referred)
         if behind is not None:
             behind.append(task.id)
             return self._ask_later(now)
         if lacks_some or not self.ahead.applies(task, self._queue.count + len(self._readers)):
-            return self._read_first(task, referred, read, resolved, now)
+            return self._read_first(task, referred, resolved, now)
         effects = self._read_ahead(task, referred, now) if self.ahead.admit(task, self._reads_on) else []
         return effects + self._ask_later(now) + self._look_later(now)
 
     def _has_come(self, task: Task, result: Any, now: Millis) -> Effects:
         return self._fail(task, result, now) if isinstance(result, Failure) else self.advance(task, now)
 
-    def _read_first(
-        self, task: Task, referred: Referred, read: Read, resolved: Answered, now: Millis
-    ) -> Effects:
+    def _read_first(self, task: Task, referred: Referred, resolved: OnAnswer, now: Millis) -> Effects:
         """Read for a task what others may want as well; mostly it is held then."""
         self._behind[referred], self._readers[task.id] = deque(), referred
 
@@ -207,7 +204,7 @@ class Waiting:
             del self._readers[task.id]
             return resolved(result, later) + self._go_on(referred, later)
 
-        effects = read(task, list(referred[1]), answered, now)
+        effects = self._operations.read(task, list(referred[1]), answered, now, wait=True)
         return effects + self._ask_later(now) if task.reading else effects
 
     def _go_on(self, referred: Referred, now: Millis) -> Effects:
@@ -382,30 +379,3 @@ def _reads_alone(task: Task, keys: list[str]) -> bool:
     return bool(session.home) or any(
         key in session.fixed or key in session.writes or key in session.due for key in keys
     )
-
-
-def _take_inputs(task: Task, known: Known) -> bool:
-    """Put the inputs into the order of the edges, once all have come that the task needs."""
-    node = task.id.node
-    predecessors = known.topology.preds[node]
-    if not predecessors:
-        return task.started and task.step is None  # a MULTIEXEC source has one try
-    if not task.started and task.header.is_fixed(node):
-        return False
-    if task.is_race:
-        return bool(task.unused)
-    if len(task.triggers) < len(predecessors):
-        return False
-    task.inputs = [task.triggers[source] for source in predecessors]
-    return True
-
-
-def _nothing_valid(task: Task, known: Known) -> Failure | None:
-    """Why a MULTIEXEC task can give nothing any more, if all its inputs came and gave nothing valid."""
-    assert task.node is not None
-    expected = len(known.topology.preds[task.id.node])
-    if not task.is_race or task.unused or len(task.triggers) < expected or not (expected or task.started):
-        return None
-    each = f"each of the {expected} inputs of " if expected > 1 else ""
-    message = f"{each}{task.node.function!r} gave an invalid result"
-    return task.last_failure or Failure("CloudburstError", message)

@@ -314,9 +314,9 @@ class Recall(Wire, tag=72):
     """Executor → executor: send me what this call reads of a key, after its own writes ``wrote``.
 
     ``fix``: if it is not fixed yet, do so now, with all changes up to ``floor``; with ``wait``, once the key
-    exists. ``session``: at ``atomic``, what the key is due for the asker. ``start`` and ``beside`` are
-    those of the call's `Session`. ``plain``: with the values in the answer, as in `Get`. ``has``: the version
-    of a value that I have at hand, which need not be sent.
+    exists. ``session``: at ``atomic``, what the key is due for the asker. ``start`` is that of the call's
+    `Session`, ``beside`` those of its executors at which the key is to be claimed. ``plain``: with the values
+    in the answer, as in `Get`. ``has``: the version of a value that I have at hand, which need not be sent.
     """
 
     req: int

@@ -176,8 +176,8 @@ def visit(who: Who, script: list[list[Any]], *args: Any) -> Steps:
         if kind == "raise":
             raise ValueError(f"{who.name} gives up")
         yield Sleep(1.0)
-        if kind == "all":
-            yield GetAll(key)
+        if kind in ("all", "glance"):
+            yield GetAll(key, is_judged=kind == "all")
         else:
             yield Put(key, f"{value}/{who.attempt}") if kind == "put" else Get(key, kind == "siblings")
     return who.name

@@ -54,14 +54,16 @@ def _round(begun: set[str], visitor: Visitor) -> None:
         names = FUNCTIONS[: size(shape)]
         referring = names if random.random() < 0.6 else names[:1]  # only then may it be one task
         keys = {name: [*KEYS, *late] if name in referring else [] for name in names}
-        visitor.call(f"dag{shape}", {name: _arguments(visitor, keys[name]) for name in names}, dag=True)
+        visitor.call(f"dag{shape}", {name: _arguments(visitor, keys[name], late) for name in names}, dag=True)
     for key in late:
         visitor.put(key)
 
 
-def _arguments(visitor: Visitor, keys: list[str]) -> list[Any]:
+def _arguments(visitor: Visitor, keys: list[str], late: list[str]) -> list[Any]:
     random, script = visitor.random, executions.script(visitor)
     if random.random() < 0.3:
         script.insert(random.randint(0, len(script)), ["all", random.sample(KEYS, TOGETHER_MAX), None])
+    if late and random.random() < 0.3:  # a step may miss what a later one waits for
+        script.append(["glance", late, None])
     referred = random.sample(keys, random.randint(0, min(len(keys), TOGETHER_MAX)))
     return [script, *(Given("ref", key) for key in referred)]

@@ -35,8 +35,8 @@ SHAPES: tuple[tuple[tuple[int, int], ...], ...] = (
 
 FUNCTIONS = ("visit0", "visit1", "visit2", "visit3")
 Script = list[list[Any]]
-"""Steps of (kind, key, value): ``get``, ``siblings``, ``all`` (of a list of keys), ``put``, ``raise``, or
-``sleep`` (milliseconds)."""
+"""Steps of (kind, key, value): ``get``, ``siblings``, ``all`` (of a list of keys), ``glance`` (the same,
+but not judged), ``put``, ``raise``, or ``sleep`` (milliseconds)."""
 
 
 def size(shape: int) -> int:
