@@ -34,10 +34,18 @@ def test_each_entry_includes_those_before_it_and_no_key_is_asked_for_often(count
                 versions[key] = seq = seq + 1
             floors[key] = read.floor.get("node", 0)
         read.take([Entry(0, Max(int(key)), {"node": versions.get(key, 0)}) for key in read.wanted])
-    assert [entry.lattice.value for entry in read.found] == list(range(count))
+    assert [entry.lattice.value for entry in read.entries()] == list(range(count))
     for at, key in enumerate(keys):
-        assert all(entry.version["node"] <= floors[key] for entry in read.found[:at])
+        assert all(entry.version["node"] <= floors[key] for entry in read.entries()[:at])
     assert asked <= 4 * count
+
+
+def test_a_key_that_is_named_twice_has_one_value():
+    read, first = InTurn(["x", "y", "x"], {}), Entry(0, Max(1), {"node": 1})
+    read.take([first, Entry(0, Max(2), {"s2": 1})])
+    assert read.wanted == ["y"]
+    read.take([second := Entry(0, Max(3), {"s2": 2})])
+    assert (read.wanted, read.entries()) == ([], [first, second, first])
 
 
 def with_an_update_on_its_way(level: str) -> Cluster:
@@ -85,7 +93,7 @@ def test_rounds_that_the_cache_answers_are_no_recursion(monkeypatch):
 
     def take_one(read, entries):
         depths.append(len(traceback.extract_stack()))
-        read.found += entries[:1]
+        read.found[read.wanted[0]] = entries[0]
         read.wanted = keys[len(read.found) :]
 
     monkeypatch.setattr(InTurn, "take", take_one)

@@ -18,14 +18,14 @@ from cloudburst_runtime.vectors import Vector, covers, joined
 
 
 class InTurn:
-    """One such read.
+    """One such read. A key that is named twice is read once.
 
     Attributes
     ----------
     wanted, floor
         The keys of the next round, none when all are read; and the changes that it must include.
     found
-        The entries of the keys before those.
+        The entries of the keys before those, in their order.
 
     Examples
     --------
@@ -35,12 +35,13 @@ class InTurn:
     (['access'], {'s2': 9, 's3': 5})
     """
 
-    __slots__ = ("_keys", "floor", "found", "wanted")
+    __slots__ = ("_keys", "_named", "floor", "found", "wanted")
 
     def __init__(self, keys: list[str], floor: Vector) -> None:
-        self._keys = self.wanted = keys
+        self._named = keys
+        self._keys = self.wanted = list(dict.fromkeys(keys))
         self.floor = floor
-        self.found: list[Entry] = []
+        self.found: dict[str, Entry] = {}
 
     def take(self, entries: list[Entry]) -> None:
         """This is what the keys that were wanted have."""
@@ -48,6 +49,10 @@ class InTurn:
         beyond = (count for count, each in enumerate(afters, 1) if not covers(self.floor, each))
         count = next(beyond, len(entries))
         width = 2 * count if self.found else len(entries)
-        self.found += entries[:count]
+        self.found.update(zip(self.wanted, entries[:count], strict=False))
         self.wanted = self._keys[len(self.found) : len(self.found) + width]
         self.floor = reduce(joined, afters, self.floor)
+
+    def entries(self) -> list[Entry]:
+        """One for each key as it was named, once none is wanted."""
+        return [self.found[key] for key in self._named]

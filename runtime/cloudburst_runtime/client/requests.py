@@ -237,7 +237,7 @@ class Requests:
             if in_turn.wanted:
                 self._asked[op] = asked
                 return self._answered(self.store.read(op, in_turn.wanted, in_turn.floor, now), now)
-            result = in_turn.found
+            result = in_turn.entries()
         if session.blocks:
             reading = Reading(op, session, keys, result)
             return self._answered(self._admission.admit(reading, now), now)

@@ -165,7 +165,7 @@ class Operations:
                 read.take(held)  # the cache would answer by a call of this function: there may be thousands
             if read.wanted:
                 return self._read_in_turn(task, read, wait, then, later)
-            return then(read.found, later)
+            return then(read.entries(), later)
 
         return self._read_cache(task, read.wanted, read.floor, wait, found, now)
 
