@@ -689,10 +689,12 @@ def test_nor_because_it_has_changed_itself() -> None:
 @pytest.mark.parametrize("caching", [True, False])
 @pytest.mark.parametrize("head", [Entry(0, None, {"node": 9}), Entry(8, None)], ids=["changed", "deleted"])
 def test_what_is_held_and_lacks_something_is_read_anew(caching: bool, head: Entry) -> None:
+    """By a client together with the others, which it may not hold: they are to be of one moment."""
     cache = holding(caching)
     [get], answers = cache.tell(GetReply(2, [head, None], 9, 0, 1))
-    assert (get.keys, get.heads, answers) == (["a"], [], [])
-    _, answers = cache.tell(GetReply(get.req, [Entry(8, Max(2), {"node": 10})], 10, 0, 1))
+    assert (get.keys, get.heads, answers) == (["a"] if caching else ["a", "b"], [], [])
+    entries = [Entry(8, Max(2), {"node": 10}), None][: len(get.keys)]
+    _, answers = cache.tell(GetReply(get.req, entries, 10, 0, 1))
     assert answers == [Answer(2, [Max(2), None])]
 
 

@@ -389,8 +389,8 @@ class CacheCore:
                 other.lost |= request.lost
             if request.parts:
                 return []
-        if request.lost and not self._caching:  # no update tells what the others have by the next answer
-            request.found.clear()
+        if not self._caching and not all(map(request.found.__contains__, request.keys)):
+            request.found.clear()  # all are to be of one moment, and no update may tell of the others
         found = {key: self._held.get(key, entry) for key, entry in request.found.items()}
         if get.wait:  # what was deleted again is waited for again
             found = {key: entry for key, entry in found.items() if entry.lattice is not None}
