@@ -12,6 +12,8 @@ does not grow with the keys of the store, but with those causal ones that the ca
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Terms
@@ -77,12 +79,13 @@ class Levels:
         read, snapshots = task.session, self._snapshots
         if read is None or read.level not in REPEATABLE or not snapshots.agreement.is_alone(task):
             return
-        came = _came_with(task)
+        fresh = replace(task, session=None, own=None)
+        self.ready(fresh)
+        came = fresh.session
+        assert came is not None, task
         if stays and not all(is_fixed_at(read, key, fix) for key, fix in came.fixed.items()):
             return  # it has waited for a key that an earlier step had missed, and would now miss it, too
-        task.session = came
-        if task.own:
-            task.own = {}
+        task.session, task.own = came, fresh.own
         snapshots.unread(task.id[:3], read, came)
 
     @staticmethod
@@ -240,16 +243,6 @@ class Levels:
             sessions.write_at(session, key, task.id.node)
             if task.own:
                 task.own.pop(key, None)
-
-
-def _came_with(task: Task) -> Session:
-    """A new session for a task that has one input or needs all, as `Levels.ready` makes it."""
-    brought = [trigger.header.session for trigger in task.triggers.values()]
-    first, *others = filter(None, brought if any(brought) else [task.header.session])
-    came = sessions.begun(first)
-    for other in others:
-        sessions.join(came, other)
-    return came
 
 
 def _by_slot(refs: list[Ref], entries: list[Entry] | None) -> dict[int | str, AnyLattice] | None:
