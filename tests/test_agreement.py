@@ -144,17 +144,23 @@ def test_who_has_given_a_key_asks_its_home_though_it_has_not_heard_of_the_change
     assert cluster.get("e3", "k") == "new"
 
 
-def test_two_steps_of_one_executor_agree_though_one_asks_the_home_for_a_reference(cluster):
-    """Both parallel steps are on e3, and the key changes between their questions to the store."""
+def begin_both_on_e3(cluster: Cluster) -> Call:
+    """One parallel step runs there; what is returned gives the other one its reference to k."""
     floor = {"node": cluster.replica.seq}
     session = Session("dsrr", "e2", start=floor, beside=["e2", "e3"])
     header = Header("c1", 1, 0, DIAMOND, ["e1", "e3", "e3", "e2"], b"\x04", floor=floor, session=session)
     cluster.tell("c1", "e1", Call(header, 0, Args(encode(((), {})))))
     cluster.end("e1")
+    return Call(header, 2, Args(encode(((None,), {})), [Ref(0, "k")]))
+
+
+def test_two_steps_of_one_executor_agree_though_one_asks_the_home_for_a_reference(cluster):
+    """The key changes between their questions to the store."""
+    referring = begin_both_on_e3(cluster)
     keep_back(cluster, GetReply, Update)
     op = cluster.ask("e3", "read", ["k"])
     cluster.outside("k", "new", 2)
-    cluster.tell("c1", "e3", Call(header, 2, Args(encode(((None,), {})), [Ref(0, "k")])))
+    cluster.tell("c1", "e3", referring)
     answers, cluster.back = [each for each in cluster.back if isinstance(each[2], GetReply)], []
     keep_back(cluster, Recall)
     for answer in answers:
@@ -165,6 +171,29 @@ def test_two_steps_of_one_executor_agree_though_one_asks_the_home_for_a_referenc
     assert cluster.running("e3").resolved[0] == first
     cluster.end("e3")
     assert cluster.get("e2", "k") == reveal(first)
+
+
+def test_so_they_do_if_it_asks_just_when_user_code_fixes_the_key_in_its_thread(cluster, monkeypatch):
+    referring = begin_both_on_e3(cluster)
+    keep_back(cluster, GetReply, Update)
+    cluster.start("lww", number=7, args=referring.args, schedule=("e3", "e4", "e4"), home="")
+    cluster.outside("k", "new", 2)
+    cluster.tell("c1", "e3", referring)
+    old, new = [each for each in cluster.back if isinstance(each[2], GetReply)]
+    keep_back(cluster, Update)
+    cluster.tell(*old)  # for that other call: e3 holds it now
+    snapshots = cluster.executors["e3"].operations.snapshots
+    fix = snapshots._fix
+
+    def amid_the_loop(*arguments):
+        monkeypatch.undo()
+        fixed = fix(*arguments)
+        cluster.tell(*new)
+        return fixed
+
+    monkeypatch.setattr(snapshots, "_fix", amid_the_loop)
+    first = cluster.get("e3", "k")
+    assert reveal(cluster.executors["e3"].tasks[referring.header.task(2)].resolved[0]) == first
 
 
 def test_what_a_step_has_read_before_it_was_moved_counts(cluster):
