@@ -31,6 +31,7 @@ from cloudburst_runtime.messages import (
     Pin,
     Plan,
     Put,
+    Update,
 )
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
@@ -178,3 +179,15 @@ class Cluster:
 
     def kept(self) -> list[str]:
         return [name for name, core in self.executors.items() if core.operations.snapshots.kept]
+
+
+def with_an_update_on_its_way(level: str) -> Cluster:
+    """e1 holds an old x, and no y, which was written after the new one."""
+    cluster = Cluster()
+    cluster.outside("x", "x1", 1)
+    cluster.start(level)
+    assert cluster.get("e1", "x") == "x1"
+    cluster.held = lambda sender, receiver, message: receiver == "e1" and isinstance(message, Update)
+    cluster.outside("x", "x2", 2)
+    cluster.outside("y", "y2", 3)
+    return cluster

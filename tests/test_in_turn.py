@@ -17,9 +17,9 @@ from cloudburst_runtime.effects import Received
 from cloudburst_runtime.ids import HybridClock
 from cloudburst_runtime.lattices import Max
 from cloudburst_runtime.lattices.wrap import reveal
-from cloudburst_runtime.messages import Entry, Get, GetReply, Members, Ring, Update
+from cloudburst_runtime.messages import Entry, Get, GetReply, Members, Ring
 from tests.executor_bench import messages
-from tests.levels_world import Cluster
+from tests.levels_world import Cluster, with_an_update_on_its_way
 
 
 @given(st.integers(1, 60), st.randoms(use_true_random=False), st.floats(0, 1))
@@ -46,18 +46,6 @@ def test_a_key_that_is_named_twice_has_one_value():
     assert read.wanted == ["y"]
     read.take([second := Entry(0, Max(3), {"s2": 2})])
     assert (read.wanted, read.entries()) == ([], [first, second, first])
-
-
-def with_an_update_on_its_way(level: str) -> Cluster:
-    """e1 holds an old x, and no y, which was written after the new one."""
-    cluster = Cluster()
-    cluster.outside("x", "x1", 1)
-    cluster.start(level)
-    assert cluster.get("e1", "x") == "x1"
-    cluster.held = lambda sender, receiver, message: receiver == "e1" and isinstance(message, Update)
-    cluster.outside("x", "x2", 2)
-    cluster.outside("y", "y2", 3)
-    return cluster
 
 
 @pytest.mark.parametrize(("level", "seen"), [("sk", "x1"), ("mk", "x2"), ("dsc", "x2")])

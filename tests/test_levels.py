@@ -36,7 +36,7 @@ from cloudburst_runtime.messages import (
     as_bits,
 )
 from cloudburst_runtime.values import encode
-from tests.levels_world import CHAIN, DIAMOND, Cluster
+from tests.levels_world import CHAIN, DIAMOND, Cluster, with_an_update_on_its_way
 
 
 @pytest.fixture
@@ -458,14 +458,8 @@ def test_at_dsc_what_was_read_comes_with_all_that_it_depends_on(cluster):
 
 
 @pytest.mark.parametrize(("level", "seen"), [("sk", "x1"), ("mk", "x2"), ("dsc", "x2")])
-def test_a_cache_that_has_shown_something_shows_what_it_depends_on(cluster, level, seen):
-    """y is not held and fetched; the update of x, which came before it, is still on its way."""
-    cluster.outside("x", "x1", 1)
-    cluster.start(level)
-    assert cluster.get("e1", "x") == "x1"
-    cluster.held = lambda sender, receiver, message: receiver == "e1" and isinstance(message, Update)
-    cluster.outside("x", "x2", 2)
-    cluster.outside("y", "y2", 3)
+def test_a_cache_that_has_shown_something_shows_what_it_depends_on(level, seen):
+    cluster = with_an_update_on_its_way(level)
     assert cluster.get("e1", "y") == "y2"
     assert cluster.get("e1", "x") == seen
 
