@@ -9,6 +9,7 @@ import os
 import resource
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import numpy as np
@@ -67,6 +68,20 @@ def test_what_has_cycles_is_gone_before_the_next_call(pid):
     with pytest.raises(MemoryError):
         grows().get(PATIENCE)
     assert takes().get(PATIENCE) == 10
+
+
+def test_what_one_thread_has_freed_is_there_for_another(pid):
+    """As what the thread that reads the sockets has freed is to be, for functions."""
+
+    def takes():
+        return len([bytes(50_000) for _ in range(600)])
+
+    @cb.function(retries=0)
+    def in_turn():
+        with ThreadPoolExecutor(1) as pool:
+            return pool.submit(takes).result(), takes()
+
+    assert in_turn().get(PATIENCE) == (600, 600)
 
 
 def test_a_class_that_uses_it_up_when_it_is_built_fails_so(pid):

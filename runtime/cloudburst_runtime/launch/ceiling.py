@@ -16,7 +16,7 @@ import resource
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.executor.ballast import BALLAST_BYTES
 from cloudburst_runtime.ids import Millis
-from cloudburst_runtime.shell import memory
+from cloudburst_runtime.shell import heap, memory
 
 THREAD_BYTES = 40 << 20
 """What OpenBLAS reserves for a thread, mostly in vain. Where it cannot, it hangs or ends the process."""
@@ -47,7 +47,8 @@ class Ceiling:
         self._due: Millis = 0.0
 
     def impose(self) -> None:
-        """On this process."""
+        """On this process, which has one thread so far."""
+        heap.share()
         resource.setrlimit(resource.RLIMIT_DATA, (self._soft, self._hard))
 
     def wait_ms(self, now: Millis) -> Millis:

@@ -14,7 +14,7 @@ import gc
 from cloudburst_runtime.shell import memory
 from cloudburst_runtime.shell.libc import LIBC
 
-TRIM_THRESHOLD, MMAP_THRESHOLD = -1, -3
+TRIM_THRESHOLD, MMAP_THRESHOLD, ARENA_MAX = -1, -3, -8
 """As ``malloc.h`` numbers them."""
 KEPT_BYTES_MAX = 1 << 27
 """So much free memory stays at the heap's end."""
@@ -42,6 +42,16 @@ def keep() -> None:
     if hasattr(LIBC, "mallopt"):
         LIBC.mallopt(MMAP_THRESHOLD, RECYCLED_BYTES_MAX)
         LIBC.mallopt(TRIM_THRESHOLD, KEPT_BYTES_MAX)
+
+
+def share() -> None:
+    """Let all threads that this process is yet to start take from one heap.
+
+    Else each gets its own, which counts towards a limit at the largest that it ever was, and what is free in
+    it is of no use to other threads.
+    """
+    if hasattr(LIBC, "mallopt"):
+        LIBC.mallopt(ARENA_MAX, 1)
 
 
 def give_back() -> None:
