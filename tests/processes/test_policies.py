@@ -48,6 +48,23 @@ def test_locality_sends_calls_to_where_their_data_is_cached():
         assert first in {executor.pid for executor in client.status().executors}
 
 
+def test_where_a_new_key_is_cached_is_asked_only_once_a_function_has_read_it():
+    with runtime(executors_min=2, executors_max=2) as client:
+        look = cb.function(lambda *values: len(values), name="look")
+
+        def asks(*keys):
+            assert look(*map(cb.ref, keys)).get(LIMIT) == len(keys)
+            return any(key[3] == keys for key in client._shell.core.leases.held)
+
+        look().get(LIMIT)
+        for key in ("first", "new", "newer", "got"):
+            cb.put(key, 1)
+        cb.function(lambda cloudburst: cloudburst.get("got"), name="gets")().get(LIMIT)
+        result = look()
+        assert result.get(LIMIT) == 0
+        assert [asks("new"), asks("new"), asks("newer", "got"), asks(result.key)] == [False, True, True, True]
+
+
 def test_calls_whose_reference_one_executor_has_cached_are_spread_all_the_same():
     with runtime(executors_min=2, executors_max=2, locality_random_share=0.0) as client:
         eventually(lambda: len(client.status().executors) == 2)

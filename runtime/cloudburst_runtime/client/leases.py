@@ -11,7 +11,7 @@ its function. So any will do where that is not worth a question, and only the la
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Mapping
 from typing import Any
 
 from msgspec.structs import replace
@@ -84,6 +84,8 @@ class Leases:
         By plan, of those that may be fused or colocated: calls with other references may have a lease each.
     within
         The executor whose functions make this client's calls, if they do: see `apart_from`.
+    are_uncached
+        Whether it is known, without a question, that no executor has any of some keys.
 
     Examples
     --------
@@ -102,6 +104,7 @@ class Leases:
         self.drains: dict[int, _Drain] = {}
         self.streaks: dict[int, Streak] = {}
         self.within: PeerName = ""
+        self.are_uncached: Callable[[Iterable[str]], bool] = lambda keys: False
         self.revoked_until: dict[int, int] = {}
         self._slow = SlowFunctions()
         self._narrowed: dict[int, None] = {}
@@ -124,8 +127,11 @@ class Leases:
         if plain is not None and plain.unasked:
             plain.unasked -= 1
             return _without_references(key)
-        are_busy = plain is not None and all(map(load.get, plain.executors))
-        return _without_references(key) if are_busy or together + len(self.placing) > ASKING_MAX else key
+        if together + len(self.placing) > ASKING_MAX:
+            return _without_references(key)
+        if plain is not None and (all(map(load.get, plain.executors)) or self.are_uncached(call.refs)):
+            return _without_references(key)
+        return key
 
     def usual(self, kind: str, target: str) -> Held | None:
         """The lease that a call without references or options goes by, if there is one."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import mmap
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from cloudburst_runtime.anna.marks import PLACES, Marks
 from cloudburst_runtime.anna.own import Own
@@ -62,6 +62,10 @@ class Leaving:
             if HOLDING.ended:  # values that the store has taken: nobody else may come by here for long
                 HOLDING.settle()
         return done
+
+    def are_unwatched(self, keys: Iterable[str]) -> bool:
+        """Whether the store's marks show that no cache has any of these keys."""
+        return self._marks is not None and not any(map(self._marks.may_be_watched, keys))
 
     def _is_marked(self, key: str) -> bool:
         if self._marks is None:
