@@ -340,8 +340,11 @@ class ValuePickler(SlicingPickler):
         self._own = own
         self._checked = {} if checked is None else checked
         self.defines = defines
-        self._ordinary: set[type] = set()
+        self.ordinary: set[type] = set()
+        """The types whose further objects need no look."""
         self._defined: list[definitions.Definition] = []
+        self.named: dict[int, object] = {}
+        """By identity, the classes, functions and modules that it has left to `pickle`."""
         self._beside: list[types.FunctionType] = []
 
     @property
@@ -384,17 +387,17 @@ class ValuePickler(SlicingPickler):
 
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
-        if kind in self._ordinary:
+        if kind in self.ordinary:
             return NotImplemented
         if not issubclass(kind, (type, types.FunctionType)) and kind is not types.ModuleType:
             if kind is slices.Slice and self.defines:
                 self._meet_code(obj)
             reduced = super().reducer_override(obj)
             if reduced is NotImplemented:
-                self._ordinary.add(kind)
+                self.ordinary.add(kind)
             elif (reduce := reducer(kind)) is not None:
                 self.dispatch_table[kind] = reduce
-                self._ordinary.add(kind)
+                self.ordinary.add(kind)
             return reduced
         if kind is types.FunctionType and obj in _MAKERS:
             return NotImplemented
@@ -406,7 +409,10 @@ class ValuePickler(SlicingPickler):
                 self._beside.append(obj)
             else:
                 self._meet_code(obj)
-        return super().reducer_override(obj)
+        reduced = super().reducer_override(obj)
+        if reduced is NotImplemented:
+            self.named[id(obj)] = obj
+        return reduced
 
     def _may_go_beside(self, function: types.FunctionType) -> bool:
         is_theirs = self._own or any(each.makeup.reaches(function) for each in self._defined)

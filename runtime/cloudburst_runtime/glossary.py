@@ -111,7 +111,7 @@ class _ItemPickler(ValuePickler):
         """Types that only a pickler by value knows: many of them are code."""
         for kind in REDUCERS.keys() - self.dispatch_table.keys():
             self.dispatch_table[kind] = REDUCERS[kind]
-            self._ordinary.add(kind)
+            self.ordinary.add(kind)
         self.memo = _MEMO
 
     def dumps_item(self, item: Any) -> bytes:
@@ -124,7 +124,7 @@ class _ItemPickler(ValuePickler):
 
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
-        if kind in self._ordinary:
+        if kind in self.ordinary:
             return NotImplemented
         if (entered := self._entered.get(id(obj))) is not None:
             reduced, makeup, _ = entered

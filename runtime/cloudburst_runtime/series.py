@@ -22,6 +22,7 @@ from .by_value import ValuePickler, place_of
 from .definitions import TRIES_MAX, Checked, try_again
 from .makeup import travels_by_name
 from .mutables import Unsteady
+from .routine import Routine
 from .spelling import collector
 from .streams import File
 
@@ -49,6 +50,8 @@ class Series:
     ----------
     checked
         The definitions that hold.
+    routine
+        For further rows with these, and no other code.
     has_code
         Whether the last one had some apart from definitions.
     rebinds
@@ -57,6 +60,7 @@ class Series:
 
     def __init__(self) -> None:
         self.checked: Checked = {}
+        self.routine = Routine(self.checked)
         self.has_code = self.rebinds = False
         self._places: object = None
         self._seen: dict[tuple[object, ...], int] = {}
@@ -81,7 +85,9 @@ class Series:
         """A row was dumped."""
         self.has_code = pickler.has_code
         self.rebinds |= pickler.rebinds
-        if self.has_code and self._last and not self._is_full():
+        if not self.has_code:
+            self.routine.learn(pickler)
+        elif self._last and not self._is_full():
             self._seen[self._last] = self._seen.get(self._last, 0) + 1
 
     def note_places(self, places: object) -> bool:

@@ -307,9 +307,11 @@ def encode_by_value(value: object, series: Series | None = None) -> Value:
 
 
 def _encoded_by_value(value: object, series: Series | None = None) -> Value:
-    buffers: list[memoryview] = []
-    file = File()
     with BY_VALUE.registered():
+        if series and not series.has_code and (dumped := series.routine.dump(value)):
+            return _written(*dumped)
+        buffers: list[memoryview] = []
+        file = File()
         try:
             pickler = (
                 series.pickler(value, file, buffers) if series else ValuePickler(file, collector(buffers))
