@@ -8,6 +8,7 @@ import mmap
 import os
 import resource
 import sys
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -70,18 +71,16 @@ def test_what_has_cycles_is_gone_before_the_next_call(pid):
     assert takes().get(PATIENCE) == 10
 
 
-def test_what_one_thread_has_freed_is_there_for_another(pid):
-    """As what the thread that reads the sockets has freed is to be, for functions."""
-
-    def takes():
-        return len([bytes(50_000) for _ in range(600)])
+def test_what_threads_have_freed_does_not_add_up(pid):
+    """Nor is it to among those that read the sockets."""
 
     @cb.function(retries=0)
     def in_turn():
-        with ThreadPoolExecutor(1) as pool:
-            return pool.submit(takes).result(), takes()
+        threading.stack_size(1 << 18)
+        pools = [ThreadPoolExecutor(1) for _ in range(8)]
+        return [pool.submit(lambda: len([bytes(50_000) for _ in range(300)])).result() for pool in pools]
 
-    assert in_turn().get(PATIENCE) == (600, 600)
+    assert in_turn().get(PATIENCE) == [300] * 8
 
 
 def test_a_class_that_uses_it_up_when_it_is_built_fails_so(pid):

@@ -20,6 +20,9 @@ KEPT_BYTES_MAX = 1 << 27
 """So much free memory stays at the heap's end."""
 RECYCLED_BYTES_MAX = 1 << 25
 """What is larger never comes from the heap; glibc allows no more."""
+HEAPS_MAX = 2
+"""The second is for the first thread that is started, which reads beside long functions. In the main one,
+what it has read would lie above all that such a function frees, and none of that could be given back."""
 REST_MS = 1_000.0
 """An executor without calls for so long gives back what is free."""
 MESSAGE_BYTES = 1 << 20
@@ -45,13 +48,13 @@ def keep() -> None:
 
 
 def share() -> None:
-    """Let all threads that this process is yet to start take from one heap.
+    """Let all threads that this process is yet to start share `HEAPS_MAX` heaps.
 
     Else each gets its own, which counts towards a limit at the largest that it ever was, and what is free in
     it is of no use to other threads.
     """
     if hasattr(LIBC, "mallopt"):
-        LIBC.mallopt(ARENA_MAX, 1)
+        LIBC.mallopt(ARENA_MAX, HEAPS_MAX)
 
 
 def give_back() -> None:
