@@ -58,6 +58,18 @@ def test_the_call_fails_each_time_and_names_the_limit(pid):
     assert pid().get(PATIENCE) == before
 
 
+def test_so_does_one_that_fills_the_heap_of_the_c_library(pid):
+    @cb.function(retries=0)
+    def grows():
+        kept = []
+        while True:
+            kept.append(bytes(600))
+
+    for _ in range(3):
+        with pytest.raises(MemoryError, match="memory_limit"):
+            grows().get(PATIENCE)
+
+
 def test_what_has_cycles_is_gone_before_the_next_call(pid):
     @cb.function(retries=0)
     def grows():

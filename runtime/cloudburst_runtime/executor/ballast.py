@@ -1,6 +1,6 @@
 """Memory that is put aside, so that there is some to tell that a function has used up the ``memory_limit``.
 
-Law: to spend it takes no memory. It is never written to: it counts towards the limit, and nowhere else.
+Law: to spend it takes no memory. It takes no new pages: it counts towards the limit, and nowhere else.
 
 What the function has made is still there then, for its exception holds its variables.
 """
@@ -17,7 +17,7 @@ class Ballast:
     """Nothing, until it is first renewed."""
 
     def __init__(self) -> None:
-        self._memory: mmap.mmap | None = None
+        self._memory: mmap.mmap | bytes | None = None
         self.is_spent = self._was_short = False
 
     def explain(self, error: BaseException) -> None:
@@ -37,11 +37,14 @@ class Ballast:
             if self._was_short:  # what has cycles would stay, and no object be made that starts a collection
                 self._was_short = False
                 gc.collect()
-            with _mapped():
-                self._memory, self.is_spent = _mapped(), False
-        except (OSError, MemoryError):
+            self._memory, _ = _taken(), _taken()
+            self.is_spent = False
+        except MemoryError:
             self.is_spent = True
 
 
-def _mapped() -> mmap.mmap:
-    return mmap.mmap(-1, BALLAST_BYTES, mmap.MAP_PRIVATE)
+def _taken() -> mmap.mmap | bytes:
+    try:
+        return mmap.mmap(-1, BALLAST_BYTES, mmap.MAP_PRIVATE)
+    except OSError:  # all that is free may lie in the C library's heap, where a function has left it
+        return bytes(BALLAST_BYTES)
