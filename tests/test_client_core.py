@@ -124,7 +124,7 @@ def test_so_few_ask_also_among_calls_of_other_functions(bench):
 
 
 def test_no_call_asks_whose_keys_are_known_to_be_in_no_cache_once_its_function_has_a_lease(bench):
-    bench.core.leases.are_uncached = {"key1", "key2", "key4"}.issuperset
+    bench.core.leases.are_unwatched = {"key1", "key2", "key4"}.issuperset
     asked = [number for number in range(1, 6) if asks(bench, number, ("e2", "e1"), took_ms=4.0)]
     assert asked == [1, 3, 5]
 

@@ -49,7 +49,7 @@ def test_locality_sends_calls_to_where_their_data_is_cached():
 
 
 def test_where_a_new_key_is_cached_is_asked_only_once_a_function_has_read_it():
-    with runtime(executors_min=2, executors_max=2) as client:
+    with runtime(executors_min=1, executors_max=1) as client:  # another that joins would end the lease
         look = cb.function(lambda *values: len(values), name="look")
 
         def asks(*keys):
@@ -63,6 +63,18 @@ def test_where_a_new_key_is_cached_is_asked_only_once_a_function_has_read_it():
         result = look()
         assert result.get(LIMIT) == 0
         assert [asks("new"), asks("new"), asks("newer", "got"), asks(result.key)] == [False, True, True, True]
+
+
+def test_it_is_asked_again_once_the_store_makes_no_marks_any_more():
+    with cb.up(executors=(1, 1), stores=(1, 2)) as client:
+        look = cb.function(lambda *values: len(values), name="look")
+        look().get(LIMIT)
+        cb.put("first", 1)
+        cb.put("second", 1)
+        client.remove_store(client.add_store())
+        cb.put("got", 1)
+        cb.function(lambda cloudburst: cloudburst.get("got"), name="gets")().get(LIMIT)
+        assert not client._shell.core.leases.are_unwatched(["got"])
 
 
 def test_calls_whose_reference_one_executor_has_cached_are_spread_all_the_same():

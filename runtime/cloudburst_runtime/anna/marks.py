@@ -51,9 +51,9 @@ class Marks:
         """Whether a key may have a mark."""
         return self._memory[crc32(key.encode()) & self._mask] != 0
 
-    def may_be_watched(self, key: str) -> bool:
-        """Whether a cache may have a key; of results no mark tells."""
-        return self.bears(key) or key.startswith(RESULTS_PREFIX)
+    def is_unwatched(self, key: str) -> bool:
+        """Whether no cache can have a key; of results no mark tells."""
+        return not (self.bears(key) or key.startswith(RESULTS_PREFIX))
 
     def note(self, request: Any) -> bool:
         """Mark the keys that a request makes more than places for plain values; whether there was one.

@@ -179,6 +179,10 @@ class Own:
         self.keys.clear()
         self.begins = 0
 
+    def trusts_marks(self, withdrawals: Withdrawals) -> bool:
+        """Whether `begins` still holds: a store that has withdrawn everything may have ceased to mark."""
+        return withdrawals.spare(ALL, self.begins)
+
     def write(
         self, key: str, delta: AnyLattice, withdrawals: Withdrawals, known: Callable[[], Vector]
     ) -> Left | None:
@@ -189,7 +193,7 @@ class Own:
         if self._outbox.open:
             return None
         if key not in self.keys:
-            return self._begin(key, delta, known) if withdrawals.spare(ALL, self.begins) else None
+            return self._begin(key, delta, known) if self.trusts_marks(withdrawals) else None
         trust = self._trust(key, withdrawals)
         if trust is None or type(delta) is not trust.kind:
             return None

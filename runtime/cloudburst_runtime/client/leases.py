@@ -84,7 +84,7 @@ class Leases:
         By plan, of those that may be fused or colocated: calls with other references may have a lease each.
     within
         The executor whose functions make this client's calls, if they do: see `apart_from`.
-    are_uncached
+    are_unwatched
         Whether it is known, without a question, that no executor has any of some keys.
 
     Examples
@@ -104,7 +104,7 @@ class Leases:
         self.drains: dict[int, _Drain] = {}
         self.streaks: dict[int, Streak] = {}
         self.within: PeerName = ""
-        self.are_uncached: Callable[[Iterable[str]], bool] = lambda keys: False
+        self.are_unwatched: Callable[[Iterable[str]], bool] = lambda keys: False
         self.revoked_until: dict[int, int] = {}
         self._slow = SlowFunctions()
         self._narrowed: dict[int, None] = {}
@@ -129,7 +129,7 @@ class Leases:
             return _without_references(key)
         if together + len(self.placing) > ASKING_MAX:
             return _without_references(key)
-        if plain is not None and (all(map(load.get, plain.executors)) or self.are_uncached(call.refs)):
+        if plain is not None and (all(map(load.get, plain.executors)) or self.are_unwatched(call.refs)):
             return _without_references(key)
         return key
 

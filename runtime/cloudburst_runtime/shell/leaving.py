@@ -65,7 +65,10 @@ class Leaving:
 
     def are_unwatched(self, keys: Iterable[str]) -> bool:
         """Whether the store's marks show that no cache has any of these keys."""
-        return self._marks is not None and not any(map(self._marks.may_be_watched, keys))
+        buffer = self._loop.hub.buffer(NODE)
+        if buffer is None or self._marks is None or not self._own.trusts_marks(buffer.withdrawals):
+            return False
+        return all(map(self._marks.is_unwatched, keys))
 
     def _is_marked(self, key: str) -> bool:
         if self._marks is None:

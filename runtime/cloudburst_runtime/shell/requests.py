@@ -59,7 +59,7 @@ class Requests:
         self._interrupts = interrupts
         self._hear_executor = hear_executor
         self._leaving = Leaving(client.loop, client.core.requests.store.own)
-        client.core.leases.are_uncached = self._leaving.are_unwatched
+        client.core.leases.are_unwatched = self._leaving.are_unwatched
         self._answers: dict[int, Any] = {}
         self._unheard: set[int] = set()
         """Requests whose answers nobody waits for."""
