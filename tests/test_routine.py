@@ -72,7 +72,7 @@ def mapped(rows: list[Any], has_routine: bool = True) -> list[Value]:
     definitions._paused.clear()
     series = Series()
     if not has_routine:
-        series.routine._credit = 0
+        series.routine._patience = 0
     return [encode(row, series=series) for row in rows]
 
 
@@ -121,11 +121,26 @@ def test_the_mark_of_a_library_is_for_the_rows_that_have_its_objects() -> None:
     assert_same(rows_of("Point((numpy.ones(5_000), n % 2 or networkx.Graph()))"))
 
 
+def test_a_class_that_is_changed_between_maps_keeps_getting_definitions() -> None:
+    point = cell(NOTEBOOK)["Point"]
+    for point.scale in range(3 * definitions.TRIES_MAX):
+        series = Series()
+        sent = [encode(point(n), series=series).data for n in range(4)]
+        assert all(definitions.__name__.encode() in data for data in sent)
+
+
+def test_long_rows_that_are_no_routine_are_begun_in_vain_once_at_most() -> None:
+    rows = rows_of("(Point(n), Counted(), [0.5] * 50_000, Colour.RED)", 8)
+    made["Counted"].times.clear()
+    mapped(rows)
+    assert len(made["Counted"].times) <= len(rows) + 1
+
+
 def test_rows_that_never_are_routine_are_soon_begun_only_once() -> None:
     rows = rows_of("Point((Counted(), Colour.RED))")
     made["Counted"].times.clear()
     assert decode(mapped(rows)[-1]).x[0] == 1
-    assert len(made["Counted"].times) <= ROWS + routine.CREDIT_MAX // routine.MISS_COST
+    assert len(made["Counted"].times) <= ROWS + routine.PATIENCE_MAX // routine.MISS_COST
 
 
 def test_a_late_row_that_cannot_travel_says_why() -> None:

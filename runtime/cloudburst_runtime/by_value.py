@@ -430,8 +430,7 @@ class ValuePickler(SlicingPickler):
         if known.is_sure:
             self._checked[cls] = known
         self._defined.append(known)
-        lengths = [len(each.data) for each in self._defined]
-        if sum(lengths) - max(lengths) > definitions.FURTHER_BYTES_MAX:
+        if definitions.are_too_long(self._defined):
             raise Unsteady
         return known.reduced(cls)
 

@@ -118,6 +118,14 @@ def definition(
     return new
 
 
+def are_too_long(together: list[Definition]) -> bool:
+    """Whether these are too long to go into one value."""
+    if len(together) == 1:
+        return False
+    lengths = [len(each.data) for each in together]
+    return sum(lengths) - max(lengths) > FURTHER_BYTES_MAX
+
+
 def defined(data: bytes | memoryview) -> type:
     """The class of a definition, as that says it: what was done to it here since is undone."""
     return family(data)[0]

@@ -8,16 +8,18 @@ To set one up, and have it judge the same classes again, takes several times as 
 
 from __future__ import annotations
 
+import contextlib
 import pickle
 from typing import Any
 
 from .by_value import ValuePickler
-from .definitions import FURTHER_BYTES_MAX, Checked, defined
+from .definitions import Checked, Definition, are_too_long, defined, definition
 from .spelling import collector
 from .streams import File
 
-CREDIT_MAX, MISS_COST = 32, 4
-"""A row that is routine earns one. Without credit nothing is tried: each miss begins a pickle in vain."""
+PATIENCE_MAX, MISS_COST, MISSED_BYTES = 32, 4, 4_096
+"""A row that is routine earns one, and a miss costs one more for so many bytes that it has written in vain.
+Without patience nothing is tried."""
 
 
 class _Unknown(Exception):
@@ -38,28 +40,28 @@ class Routine:
         self.ordinary: set[type] = set()
         self.named: dict[int, object] = {id(defined): defined}
         self.table: dict[type, Any] = {}
-        self._credit = CREDIT_MAX
+        self._patience = PATIENCE_MAX
 
     def learn(self, pickler: ValuePickler) -> None:
         """From one that has dumped a row without code."""
-        if self._credit > 0:
+        if self._patience > 0:
             self.ordinary |= pickler.ordinary
             self.named |= pickler.named
             self.table |= pickler.dispatch_table
 
     def dump(self, row: object) -> tuple[File, list[memoryview], set[type]] | None:
         """Its pickle and buffers, and the types of its objects; None if it is no routine."""
-        if not self.checked or self._credit <= 0:
+        if not self.checked or self._patience <= 0:
             return None
         file, buffers = File(), list[memoryview]()
         pickler = _Pickler(self, file, buffers)
-        try:
+        with contextlib.suppress(_Unknown):
             pickler.dump(row)
-            is_routine = bool(pickler.lengths)  # else the next rows may do with plain pickle
-        except _Unknown:
-            is_routine = False
-        self._credit = min(CREDIT_MAX, self._credit + (1 if is_routine else -MISS_COST))
-        return (file, buffers, pickler.kinds) if is_routine else None
+            if pickler.definitions:  # else the next rows may do with plain pickle
+                self._patience = min(PATIENCE_MAX, self._patience + 1)
+                return file, buffers, pickler.kinds
+        self._patience -= MISS_COST + file.tell() // MISSED_BYTES
+        return None
 
 
 class _Pickler(pickle.Pickler):
@@ -68,8 +70,7 @@ class _Pickler(pickle.Pickler):
         super().__init__(file, 5, buffer_callback=collector(buffers))
         self._routine = routine
         self.kinds: set[type] = set()
-        self.lengths: list[int] = []
-        """Of the definitions so far."""
+        self.definitions: list[Definition] = []
 
     def reducer_override(self, obj: Any) -> Any:
         routine, kind = self._routine, type(obj)
@@ -79,7 +80,7 @@ class _Pickler(pickle.Pickler):
         known = routine.checked.get(obj) if issubclass(kind, type) else None
         if known is None or known.makeup.is_family:  # whether its tables would come twice is up to the row
             raise _Unknown
-        self.lengths.append(len(known.data))
-        if sum(self.lengths) - max(self.lengths) > FURTHER_BYTES_MAX:
+        self.definitions.append(known)
+        if are_too_long(self.definitions) or definition(obj, ValuePickler.dumps, known) is not known:
             raise _Unknown
         return known.reduced(obj)
