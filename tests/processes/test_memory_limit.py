@@ -84,7 +84,7 @@ def test_what_has_cycles_is_gone_before_the_next_call(pid):
 
 
 def test_what_threads_have_freed_does_not_add_up(pid):
-    """Nor is it to among those that read the sockets."""
+    """It did with the executor's own three threads, too, which read the sockets in turn."""
 
     @cb.function(retries=0)
     def in_turn():
