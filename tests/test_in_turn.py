@@ -89,16 +89,29 @@ def test_rounds_that_the_cache_answers_are_no_recursion(monkeypatch):
     assert len(set(depths)) == 1
 
 
-@pytest.mark.parametrize(("level", "stores", "rounds"), [("sk", 2, 1), ("dsc", 1, 1), ("dsc", 2, 2)])
-def test_a_session_of_the_notebook_asks_again_unless_one_store_has_answered(level, stores, rounds):
+def read_by_the_notebook(level, stores, keys, value_of, floor):
+    """``value_of(key, times)``: what a store says when it is asked for the key for so many times."""
     client, asked = Requests(Config(), "c1", HybridClock(0)), []
     if stores > 1:
         client.handle(Received("node", Ring(1, Members(["node", "s2"]), 2, live=["node", "s2"])), 0)
-    effects = client.on_store(Store(client.next_req(), "read", (["y", "x"],), ClientSession(level)), {}, 0)
+    effects = client.on_store(Store(client.next_req(), "read", (keys,), ClientSession(level)), floor, 0)
     while gets := messages(effects, Get):
         asked += [key for _, get in gets for key in get.keys]
         for store, get in gets:
-            entries = [Entry(0, Max(asked.count(key)), {store: 3}) for key in get.keys]
+            entries = [Entry(0, Max(value_of(key, asked.count(key))), {store: 3}) for key in get.keys]
             effects = client.handle(Received(store, GetReply(get.req, entries, 3)), 0)
     [answer] = [effect for effect in effects if isinstance(effect, Answered)]
-    assert answer.answer == [Max(1), Max(rounds)]
+    return answer.answer
+
+
+@pytest.mark.parametrize(("level", "stores", "rounds"), [("sk", 2, 1), ("dsc", 1, 1), ("dsc", 2, 2)])
+def test_a_session_of_the_notebook_asks_again_unless_one_store_has_answered(level, stores, rounds):
+    answer = read_by_the_notebook(level, stores, ["y", "x"], lambda key, times: times, {})
+    assert answer == [Max(1), Max(rounds)]
+
+
+@pytest.mark.parametrize("stores", [1, 2])
+def test_there_a_key_that_is_named_twice_gives_no_other_its_value(stores):
+    floor = dict.fromkeys(["node", "s2"][:stores], 3)
+    answer = read_by_the_notebook("dsc", stores, ["1", "1", "2"], lambda key, times: int(key), floor)
+    assert answer == [Max(1), Max(1), Max(2)]

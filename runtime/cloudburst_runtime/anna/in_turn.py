@@ -43,9 +43,10 @@ class InTurn:
         self.floor = floor
         self.found: dict[str, Entry] = {}
 
-    def take(self, entries: list[Entry]) -> None:
-        """This is what the keys that were wanted have."""
-        afters = [*map(after, entries)]
+    def take(self, entries: list[Entry], of_one_moment: bool = False) -> None:
+        """This is what the keys that were wanted have; ``of_one_moment``: of the only store, so all hold."""
+        assert len(entries) == len(self.wanted), self.wanted
+        afters = [] if of_one_moment else [*map(after, entries)]
         beyond = (count for count, each in enumerate(afters, 1) if not covers(self.floor, each))
         count = next(beyond, len(entries))
         width = 2 * count if self.found else len(entries)

@@ -116,7 +116,7 @@ class Requests:
             keys = given[0]
             in_turn = InTurn(keys, floor) if session.level in DEPENDENT and len(keys) > 1 else None
             self._asked[op] = _Asked(session, keys, kind, in_turn)
-            return self._answered(self.store.read(op, keys, floor, now), now)
+            return self._answered(self.store.read(op, in_turn.wanted if in_turn else keys, floor, now), now)
         self._asked[op] = _Asked(session, [given[0]], kind)
         if kind == "write":
             key, lattice, *waits = given
@@ -231,9 +231,8 @@ class Requests:
             session.wrote(keys[0], result, floor)
             return [Answered(op, None)]
         assert isinstance(result, list), answer
-        in_turn = asked.in_turn
-        if in_turn is not None and not self.store.has_one_store:  # one answers with what it has at one moment
-            in_turn.take(result)
+        if (in_turn := asked.in_turn) is not None:
+            in_turn.take(result, of_one_moment=self.store.has_one_store)
             if in_turn.wanted:
                 self._asked[op] = asked
                 return self._answered(self.store.read(op, in_turn.wanted, in_turn.floor, now), now)
