@@ -51,10 +51,6 @@ class Marks:
         """Whether a key may have a mark."""
         return self._memory[crc32(key.encode()) & self._mask] != 0
 
-    def is_unwatched(self, key: str) -> bool:
-        """Whether no cache can have a key; of results no mark tells."""
-        return not (self.bears(key) or key.startswith(RESULTS_PREFIX))
-
     def note(self, request: Any) -> bool:
         """Mark the keys that a request makes more than places for plain values; whether there was one.
 

@@ -6,12 +6,13 @@ business.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TypeAlias
 
 import msgspec
 
 from cloudburst_runtime.anna.interest import changes_worth
+from cloudburst_runtime.anna.marks import Marks
 from cloudburst_runtime.anna.outbox import UNMARKED, Outbox, Terms
 from cloudburst_runtime.anna.results import RESULTS_PREFIX
 from cloudburst_runtime.anna.shelf import Shelf
@@ -179,9 +180,12 @@ class Own:
         self.keys.clear()
         self.begins = 0
 
-    def trusts_marks(self, withdrawals: Withdrawals) -> bool:
-        """Whether `begins` still holds: a store that has withdrawn everything may have ceased to mark."""
-        return withdrawals.spare(ALL, self.begins)
+    def are_unwatched(self, keys: Iterable[str], marks: Marks, withdrawals: Withdrawals) -> bool:
+        """Whether the marks show that no cache has any of these keys. Of results no mark tells, and a store
+        that has withdrawn everything may have ceased to make them."""
+        return withdrawals.spare(ALL, self.begins) and not any(
+            marks.bears(key) or key.startswith(RESULTS_PREFIX) for key in keys
+        )
 
     def write(
         self, key: str, delta: AnyLattice, withdrawals: Withdrawals, known: Callable[[], Vector]
@@ -193,7 +197,7 @@ class Own:
         if self._outbox.open:
             return None
         if key not in self.keys:
-            return self._begin(key, delta, known) if self.trusts_marks(withdrawals) else None
+            return self._begin(key, delta, known) if withdrawals.spare(ALL, self.begins) else None
         trust = self._trust(key, withdrawals)
         if trust is None or type(delta) is not trust.kind:
             return None

@@ -64,11 +64,11 @@ class Leaving:
         return done
 
     def are_unwatched(self, keys: Iterable[str]) -> bool:
-        """Whether the store's marks show that no cache has any of these keys."""
-        buffer = self._loop.hub.buffer(NODE)
-        if buffer is None or self._marks is None or not self._own.trusts_marks(buffer.withdrawals):
+        """`Own.are_unwatched`, if this process sees the store's marks."""
+        buffer, marks = self._loop.hub.buffer(NODE), self._marks
+        if buffer is None or marks is None:
             return False
-        return all(map(self._marks.is_unwatched, keys))
+        return self._own.are_unwatched(keys, marks, buffer.withdrawals)
 
     def _is_marked(self, key: str) -> bool:
         if self._marks is None:
