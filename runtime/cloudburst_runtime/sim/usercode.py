@@ -53,7 +53,7 @@ class UserCode:
         self._turn = 0
         self._asked = (0, "")
         self._asking: int | None = None
-        self._together: list[str] = []
+        self._together = programs.GetAll([])
         self._listening = False
         self._over = self._is_timed = False
 
@@ -192,7 +192,7 @@ class UserCode:
             self._do("siblings" if request.siblings else "read", [request.key])
 
     def _get_all(self, request: programs.GetAll) -> None:
-        self._together = request.keys if request.is_judged else []
+        self._together = request
         found = self.process.core.operations.held(self._asker, request.keys)
         if found is not None:
             self._continue(STEP_MS, lambda: self._shown("all", found))
@@ -200,7 +200,7 @@ class UserCode:
             self._do("all", request.keys)
 
     def _note_reads(self, keys: list[str], found: list[Any]) -> None:
-        for key, lattice in zip(keys, found, strict=False):
+        for key, lattice in zip(keys, found, strict=True):
             self._begun(Act("get", key, siblings=self.level in CAUSAL))
             self._ended(revealed([lattice], self.level in CAUSAL))
 
@@ -239,8 +239,8 @@ class UserCode:
         self.process.take(Op(self._asker, self.process.ops, asked, arguments))
 
     def _shown(self, kind: str, result: Any) -> Any:
-        if kind == "all" and not isinstance(result, Failure):
-            self._note_reads(self._together, result)
+        if kind == "all" and self._together.is_judged and not isinstance(result, Failure):
+            self._note_reads(self._together.keys, result)
         return revealed(result, kind == "siblings") if kind in ("read", "siblings") else result
 
     def _listen(self, span: Millis) -> None:
