@@ -11,7 +11,7 @@ import pytest
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.freshness import EARLY_MAX
 from cloudburst_runtime.anna.interest import Interest
-from cloudburst_runtime.anna.outbox import TIMER, Answer, Effect
+from cloudburst_runtime.anna.outbox import TIMER, Answer, Effect, Terms
 from cloudburst_runtime.anna.shelf import ABSENT_MAX, ENTRY_OVERHEAD_BYTES, UNREAD_BYTES, UNREAD_MAX
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, SetTimer, Timer
@@ -352,10 +352,10 @@ def test_a_total_over_64_bits_is_refused(cache: Driven) -> None:
 
 
 def test_a_deletion_that_knew_too_little_is_asked_for_again(cache: Driven) -> None:
-    cache.core.delete(7, "k", 0.0)
+    cache.core.delete(7, "k", 0.0, Terms({"s3": 5}))
     [again], answers = cache.tell(PutReply(1, 70, 2, outdated=True))
     assert isinstance(again, Delete)
-    assert (again.generation, answers) == (70, [])
+    assert (again.generation, again.deps, answers) == (70, {"s3": 5}, [])
     assert cache.tell(PutReply(again.req, 71, 3)) == ([], [Answer(7, None)])
 
 
@@ -696,6 +696,13 @@ def test_what_is_held_and_lacks_something_is_read_anew(caching: bool, head: Entr
     entries = [Entry(8, Max(2), {"node": 10}), None][: len(get.keys)]
     _, answers = cache.tell(GetReply(get.req, entries, 10, 0, 1))
     assert answers == [Answer(2, [Max(2), None])]
+
+
+def test_a_client_reads_all_anew_if_an_update_of_one_has_overtaken_the_answer() -> None:
+    cache = holding(caching=False)
+    cache.tell(Update(1, 1, 11, "a", Entry(0, Max(2), {"node": 11})))
+    [get], answers = cache.tell(GetReply(2, [Entry(0, None, {"node": 5}), None], 9, 0, 1))
+    assert (get.keys, answers) == (["a", "b"], [])
 
 
 def test_what_is_held_is_not_lost_to_a_store_that_has_another_change_and_lacks_this_one() -> None:

@@ -5,7 +5,7 @@ import pytest
 from cloudburst_runtime.sim.consistency import atomic, causal, guarantees, siblings, survival
 from cloudburst_runtime.sim.consistency.judge import PROMISES, broken, judge
 from cloudburst_runtime.sim.consistency.repeatable import repeatable
-from cloudburst_runtime.sim.history import Act
+from cloudburst_runtime.sim.history import GONE, Act, Spot
 from tests.tales import Tale
 
 
@@ -611,6 +611,28 @@ def test_keys_that_are_no_registers_are_not_judged(tale):
     tale.end("c1", tale.begin("c1", Act("add", "n", 3)))
     tale.end("c1", tale.begin("c1", Act("get", "n")), 3)
     assert len(tale.record) == 0
+
+
+def test_who_misses_a_key_has_read_its_only_deletion():
+    tale = Tale("dsc")
+    tale.put("c1", "photo", "a")
+    tale.put("c1", "album", "without it")
+    tale.end("c1", tale.begin("c1", Act("delete", "photo", GONE)))
+    tale.get("c2", "photo", None)
+    assert judge(tale.record, "dsc") == []
+    tale.get("c2", "album", None)
+    only(tale.found(causal.causal), "misses without it")
+    tale.end("c1", tale.begin("c1", Act("delete", "photo", GONE)))
+    assert tale.found(causal.causal) == []
+
+
+@pytest.mark.parametrize(("end", "violations"), [("ok", 1), ("info", 0)])
+def test_a_result_is_under_its_output_key_once_the_call_has_ended_well(tale, end, violations):
+    call = tale.call("c1")
+    tale.begin(f"{call.name}.0/0", Act("output", "x", "a"), Spot(call.name, 0, 0, (), "e1"))
+    call.done(end)
+    tale.get("c1", "x", None)
+    assert len(tale.found(guarantees.read_your_writes)) == violations
 
 
 def test_stronger_levels_promise_more():

@@ -464,6 +464,14 @@ def test_a_cache_that_has_shown_something_shows_what_it_depends_on(level, seen):
     assert cluster.get("e1", "x") == seen
 
 
+@pytest.mark.parametrize(("level", "deps"), [("sk", {}), ("mk", {"s3": 5}), ("dsc", {"s3": 5})])
+def test_who_misses_a_key_learns_what_the_call_that_deleted_it_had_seen(cluster, level, deps):
+    cluster.start(level)
+    cluster.executors["e1"].operations.levels.see(cluster.running("e1"), "other", Entry(0, None, {"s3": 5}))
+    cluster.ask("e1", "delete", "k")
+    assert cluster.stored("k").deps == deps
+
+
 def test_writes_carry_what_their_call_has_seen(cluster):
     levels = cluster.executors["e1"].operations.levels
     cluster.start("dsc")

@@ -39,6 +39,7 @@ SHOWN_BY = {
     "client-overlooks-along": 96,
     "client-reads-the-old": 7,
     "client-snatches": 1,
+    "deletion-depends-on-nothing": 293,
     "executor-begins-behind": 1,
     "executor-misfills": 1,
     "executor-obeys-behind": 3,
@@ -141,6 +142,9 @@ LEVEL_REGRESSIONS = (
     ("filling/stores", 1041),  # a deletion was forgotten before the last store's files were taken over
     ("dsrr/full", 985002),  # the last reads came while gossip that had overtaken itself was still sent again
     (LIMITS, 77),  # the timer of time-outs ended an executor that built a copy
+    ("mk/mixed", 6),  # an update overtook the answer for several keys, and one of them was shown as of then
+    ("dsc/mixed/ambush", 117),  # who missed a key did not find what a function had written before deleting it
+    ("dsc/mixed/ambush", 293),  # the same of a client
 )
 
 

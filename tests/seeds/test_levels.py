@@ -9,7 +9,9 @@ from cloudburst_runtime.sim import faults
 from cloudburst_runtime.sim.run import (
     BLOCKS,
     GIVEN,
+    MIXED,
     WITH_GIVEN,
+    WITH_MIXED,
 )
 from tests.simulating import LEVEL_SEEDS, STORES_SEEDS, Came, check, ran
 
@@ -62,6 +64,12 @@ def test_levels_keep_their_promise_of_references_and_of_keys_that_are_read_toget
     for seed, scenario in runs:
         check(seed, scenario)
     assert sum(ran(*each).met["let go"] for each in runs) > 5
+
+
+@pytest.mark.parametrize("level", LEVELS)
+def test_levels_keep_their_promise_of_deletions_output_keys_and_what_clients_read_together(level):
+    for seed, more in enumerate(WITH_MIXED):
+        check(seed, level + MIXED + more)
 
 
 @pytest.mark.parametrize("level", LEVELS)

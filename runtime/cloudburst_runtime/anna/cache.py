@@ -232,10 +232,10 @@ class CacheCore:
             return self._writes.add(op, key, lattice, sync, terms, now)
         return self._writes.put(op, key, lattice, sync, terms, self._clock.last, now)
 
-    def delete(self, op: int, key: str, now: Millis) -> list[Effect]:
-        """Delete a key; answered when the store has done so."""
+    def delete(self, op: int, key: str, now: Millis, terms: Terms = NO_TERMS) -> list[Effect]:
+        """Delete a key; answered when the store has done so. Of the terms only the dependencies count."""
         self._unwatched.drop(key)
-        return self._writes.delete(op, key, now)
+        return self._writes.delete(op, key, terms.deps, now)
 
     def cancel(self, op: int) -> list[Effect]:
         """Nobody waits for this operation any more. A write that was sent may still take effect."""
@@ -345,6 +345,8 @@ class CacheCore:
         to_hold = watched if latest and reply.epoch == fresh.epoch else ()
         self._take_entries(request, reply.entries, store, to_hold)
         if self._held:
+            if not (latest or self._caching) and _is_overtaken(request, store, reply.seq):
+                request.found.clear()
             effects += self._subscription.shrink()
         return effects + self._answer_read(request, now)
 
@@ -381,7 +383,8 @@ class CacheCore:
         if request.op is None:
             return []
         get = request.message
-        if not self._caching and not (request.parts or get.wait or get.heads or request.lost):
+        is_whole = request.found and not (request.parts or get.wait or get.heads or request.lost)
+        if is_whole and not self._caching:
             return [Answer(request.op, [*map(request.found.__getitem__, request.keys)])]
         if request.parts:
             request.parts.remove(request)
@@ -486,3 +489,8 @@ class CacheCore:
             return effects
         found, wait = request.found, request.message.wait
         return effects + self._conclude(op, request.keys, found, request.floor, wait, now, request.lost)
+
+
+def _is_overtaken(request: Reading, store: PeerName, seq: int) -> bool:
+    """Whether one of several keys is held as of a later change than that at which the others were read."""
+    return len(request.keys) > 1 and any(each.version.get(store, 0) > seq for each in request.found.values())

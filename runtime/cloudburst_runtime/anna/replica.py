@@ -402,13 +402,15 @@ class ReplicaCore:
         state.deleted[delete.req] = generation
         if len(state.deleted) > DELETES_KEPT_MAX:
             state.deleted.popitem(last=False)
-        effects = self._end(delete.key, generation, delete.stamp, peer, True)
+        effects = self._end(delete.key, generation, delete.stamp, peer, True, delete.deps)
         effects.append(self._acknowledge(peer, delete.req, generation))
         return effects
 
-    def _end(self, key: str, generation: Micros, stamp: Micros, writer: PeerName, sync: bool) -> list[Effect]:
+    def _end(
+        self, key: str, generation: Micros, stamp: Micros, writer: PeerName, sync: bool, deps: Vector
+    ) -> list[Effect]:
         """Begin a generation in which the key is empty."""
-        change = self.records.keep(key, generation, None, stamp, writer)
+        change = self.records.keep(key, generation, None, stamp, writer, deps)
         effects = self._changed(change, sync, False)
         if self.deltas is not None:
             self.deltas.note(change, None)
@@ -421,7 +423,7 @@ class ReplicaCore:
         while results.too_many:
             key = results.oldest()
             record = self.records.live[key]
-            effects += self._end(key, record.generation + 1, record.stamp, self.name, False)
+            effects += self._end(key, record.generation + 1, record.stamp, self.name, False, {})
             ended(key)
         return effects
 

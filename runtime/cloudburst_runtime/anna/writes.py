@@ -26,6 +26,7 @@ from cloudburst_runtime.lattices.causal import EMPTY
 from cloudburst_runtime.lattices.wrap import dotted, is_causal_draft, is_shared, plain
 from cloudburst_runtime.messages import Delete, Entry, Failure, Put, PutReply
 from cloudburst_runtime.shared import LOST
+from cloudburst_runtime.vectors import Vector
 
 
 class _Wish(NamedTuple):
@@ -104,9 +105,9 @@ class Writes:
         put.attempt, put.made = terms.attempt, terms.made
         return self.send(Writing(op, put, delta, None, terms), now)
 
-    def delete(self, op: int, key: str, now: Millis) -> list[Effect]:
+    def delete(self, op: int, key: str, deps: Vector, now: Millis) -> list[Effect]:
         """Delete a key, in the generation that is known."""
-        delete = Delete(self._next_req(), key, self._clock.tick(now), self._generation(key))
+        delete = Delete(self._next_req(), key, self._clock.tick(now), self._generation(key), deps)
         return self.send(Change(op, delete), now)
 
     def add(
@@ -184,7 +185,8 @@ class Writes:
         if reply.version:
             self._sources.see(reply.version)
         if reply.outdated:  # who waits no more may have put the key since
-            return effects if request.op is None else effects + self.delete(request.op, key, now)
+            deps = request.message.deps
+            return effects if request.op is None else effects + self.delete(request.op, key, deps, now)
         if isinstance(request, Writing):
             if reply.generation > request.message.generation and not _is_over(request.terms.left, reply):
                 return effects + self._again(request, now)

@@ -117,13 +117,14 @@ class Requests:
             in_turn = InTurn(keys, floor) if session.level in DEPENDENT and len(keys) > 1 else None
             self._asked[op] = _Asked(session, keys, kind, in_turn)
             return self._answered(self.store.read(op, in_turn.wanted if in_turn else keys, floor, now), now)
-        self._asked[op] = _Asked(session, [given[0]], kind)
+        key = given[0]
+        self._asked[op] = _Asked(session, [key], kind)
+        terms = session.terms(key, floor, self.sights.of(key))
         if kind == "write":
-            key, lattice, *waits = given
+            _, lattice, *waits = given
             sync = waits[0] if waits else None
-            terms = session.terms(key, floor, self.sights.of(key))
             return self._answered(self.store.write(op, key, lattice, now, sync, terms), now)
-        return self._answered(self.store.delete(op, given[0], now), now)
+        return self._answered(self.store.delete(op, key, now, terms), now)
 
     def write(
         self, key: str, lattice: AnyLattice, written: Callable[[Failure | None, Millis], Effects], now: Millis

@@ -228,9 +228,9 @@ class Operations:
         if self.levels.level(task) == "atomic":
             return [Reply(number, self.levels.buffer(task, key, lattice, sync))]
         op = self.begin(lambda result, later: self._changed(task, number, key, result))
-        if lattice is None:
-            return self.pass_on(self.cache.delete(op, key, now), now)
         terms = self.levels.terms(task, key)
+        if lattice is None:
+            return self.pass_on(self.cache.delete(op, key, now, terms), now)
         return self.pass_on(self.cache.write(op, key, lattice, now, sync, terms), now)
 
     def left(self, task: Task) -> None:

@@ -140,12 +140,16 @@ class GetReply(Wire, tag=43):
 
 
 class Delete(Wire, tag=44):
-    """Delete a key: ``stamp`` becomes its generation. ``generation``: the latest that its sender knows of."""
+    """Delete a key: ``stamp`` becomes its generation. ``generation``: the latest that its sender knows of.
+
+    ``deps``: as of a `Put`, for whoever misses the key from now on.
+    """
 
     req: int
     key: str
     stamp: Micros
     generation: Micros = 0
+    deps: Vector = {}
 
 
 class Keys(Wire, tag=45):

@@ -62,8 +62,12 @@ def drive(
     set_up: Action = Visitor.set_up,
     keys: Sequence[str] = KEYS,
     judge: Callable[[History], Iterable[str]] = broken,
+    preparations: Iterable[Action] = (),
 ) -> list[str]:
-    """Run the scenario, at the end of which these keys are read; what is wrong."""
+    """Run the scenario, at the end of which these keys are read; what is wrong.
+
+    All clients are through with each of the ``preparations`` before the next, and before anybody dies.
+    """
     if world.faults.loss or world.faults.splits:
         world.history.note(world.now, "net", "lossy")
     world.start_node()
@@ -71,6 +75,8 @@ def drive(
     set_up(made[0])
     made[0].go()
     world.run(SET_UP_MS, lambda: made[0].done)
+    for preparation in preparations:
+        _act(world, made, preparation, 1)
     crashes.plan(world, list(made))
     _act(world, made, action, ACTIONS)
     world.run(max(world.now, world.faults.heal_at) + REST_MS)

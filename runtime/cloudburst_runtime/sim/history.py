@@ -21,6 +21,8 @@ from typing import Any, NamedTuple
 from cloudburst_runtime.ids import Millis, PeerName
 
 TERM = "term"
+GONE = "gone"
+"""The value of a deletion that is judged as a write: all have found its key before."""
 
 
 class Access(NamedTuple):
@@ -64,9 +66,10 @@ class Act(NamedTuple):
     """What a session asked for.
 
     ``kind`` is an `Access`'s kind, or ``call``, ``register``, ``define``, ``put as`` and ``types`` (see
-    `clashes`), ``grow`` and ``grown`` (see `growing`), ``look back`` (see `versions`). ``name`` is the key,
-    the function or the DAG. For a call, ``value`` has the fixed arguments by node (None: the only source);
-    for ``define`` the nodes, the edges, and the names of MULTIEXEC nodes.
+    `clashes`), ``grow`` and ``grown`` (see `growing`), ``look back`` (see `versions`), ``output`` (a last
+    step gives what is to go under its call's output key; it has no end). ``name`` is the key, the function
+    or the DAG. For a call, ``value`` has the fixed arguments by node (None: the only source); for ``define``
+    the nodes, the edges, and the names of MULTIEXEC nodes; for a ``get`` the keys that are read along.
 
     ``call`` is the call's name in the spots of its steps. ``level`` is the consistency level that was asked
     for. A ``get`` with ``siblings`` ends with the list of all values that lie there side by side. ``block``

@@ -139,6 +139,19 @@ class _Independent(_AtLevel):
     levels = _Rootless
 
 
+class _Tacit(_AtLevel):
+    def mutate(self, snapshots: Any) -> None:
+        endings: Any = self.endings
+        store = endings._store_output
+
+        def blindly(task: Task, *rest: Any) -> Any:
+            assert task.session is not None
+            task.session.seen.clear()
+            return store(task, *rest)
+
+        endings._store_output = blindly
+
+
 class _Hoarding(_AtLevel):
     def mutate(self, snapshots: Any) -> None:
         release = snapshots.release
@@ -204,6 +217,14 @@ class _EmptyHanded(ClientCore):
         return super()._dispatch(call, held, now)
 
 
+class _Hasty(ClientCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        store: Any = self.requests.store
+        delete = store.delete
+        store.delete = lambda op, key, now, terms: delete(op, key, now)
+
+
 class _Dismissing(ClientCore):
     def handle(self, event: Any, now: Millis) -> Any:
         if type(event) is Received and type(event.message) is AskCallsEnded:
@@ -257,6 +278,12 @@ LEVEL_MUTANTS: dict[str, Mutant] = {
         "keys that are read together ignore what the others depend on",
         executor=_AllAtOnce,
         scenario="dsc/given/stores",
+    ),
+    "deletion-depends-on-nothing": Mutant(
+        "who misses a key need not find what its deleter had seen", client=_Hasty, scenario="dsc/mixed/ambush"
+    ),
+    "output-replaces-nothing": Mutant(
+        "a result stays beside what its call has seen of its key", executor=_Tacit, scenario="sk/mixed"
     ),
     "snapshot-outlives-step": Mutant(
         "what a step has read stays where it was queued", executor=_Clinging, scenario="atomic/given"

@@ -266,15 +266,15 @@ class ClientProcess(Process):
         self._answers[req] = then
         self.take(Ask(make(req)))
 
-    def read(self, key: str, every: bool, session: ClientSession | None, then: Callable[[Any], None]) -> None:
-        """Read a key; ``then`` gets its Python value, ``every`` value as a list, or a `Failure`."""
-        held = self.core.held([key]) if session is None else None
+    def read(self, keys: list[str], session: ClientSession | None, then: Callable[[Any], None]) -> None:
+        """Read keys; ``then`` gets a list of their lattices, or a `Failure`."""
+        held = self.core.held(keys) if session is None else None
         if held is None and session is None:
-            held = self.world.buffers.read(self.name, self.core.requests.store.own, [key])
+            held = self.world.buffers.read(self.name, self.core.requests.store.own, keys)
         if held is not None:
-            then(revealed(held, every))
+            then(held)
             return
-        self._store(lambda found: then(revealed(found, every)), session, "read", [key])
+        self._store(then, session, "read", keys)
 
     def look(self, key: str, then: Callable[[Any], None]) -> None:
         """Read a key; ``then`` gets a list of what the store has there, or a `Failure`."""
@@ -318,9 +318,9 @@ class ClientProcess(Process):
             return
         self._store(then, session, "write", key, element, sync)
 
-    def delete(self, key: str, then: Callable[[Any], None]) -> None:
+    def delete(self, key: str, session: ClientSession | None, then: Callable[[Any], None]) -> None:
         """Delete a key."""
-        self._store(then, None, "delete", key)
+        self._store(then, session, "delete", key)
 
     def _store(
         self, then: Callable[[Any], None], session: ClientSession | None, kind: str, *arguments: Any

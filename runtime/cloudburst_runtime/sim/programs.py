@@ -50,6 +50,19 @@ class Put(NamedTuple):
     lattice: str | None = None
 
 
+class Delete(NamedTuple):
+    """Delete a key that all have found before."""
+
+    key: str
+
+
+class Output(NamedTuple):
+    """Say what the call is about to give, for its output key."""
+
+    key: str
+    value: str
+
+
 class Tell(NamedTuple):
     """Send a direct message."""
 
@@ -98,7 +111,7 @@ class Who(NamedTuple):
     address: str
 
 
-Request: TypeAlias = Get | GetAll | Put | Tell | Listen | Sleep | Await
+Request: TypeAlias = Get | GetAll | Put | Delete | Output | Tell | Listen | Sleep | Await
 Steps: TypeAlias = Generator[Request, Any, Any]
 Program: TypeAlias = Callable[..., Steps]
 
@@ -175,8 +188,13 @@ def visit(who: Who, script: list[list[Any]], *args: Any) -> Steps:
             continue
         if kind == "raise":
             raise ValueError(f"{who.name} gives up")
+        if kind == "output":
+            yield (output := Output(key, f"{value}/{who.attempt}"))
+            return output.value
         yield Sleep(1.0)
-        if kind in ("all", "glance"):
+        if kind == "delete":
+            yield Delete(key)
+        elif kind in ("all", "glance"):
             yield GetAll(key, is_judged=kind == "all")
         else:
             yield Put(key, f"{value}/{who.attempt}") if kind == "put" else Get(key, kind == "siblings")

@@ -19,6 +19,7 @@ from cloudburst_runtime.sim import (
     faults,
     filling,
     listing,
+    mixed,
     nested,
     overtaking,
     races,
@@ -168,6 +169,10 @@ GIVEN = "/given"
 """After a level: functions are given keys by reference; on odd seeds, queued calls let go of the values."""
 WITH_GIVEN = ("", STORES, FUSED)
 
+MIXED = "/mixed"
+"""After a level: keys are deleted, take the results of calls, and are read together by clients."""
+WITH_MIXED = ("", STORES, AMBUSH, FUSED + STORES)
+
 FIRST = "/first"
 """After the name of a scenario: calls that have waited for their lease leave together."""
 
@@ -230,6 +235,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     **{level + OVERTAKING: overtaking.at(level) for level in LEVELS},
     **{level + VOLLEYS: volleys.at(level) for level in LEVELS},
     **{level + GIVEN + more: references.at(level, FUSED in more) for more in WITH_GIVEN for level in LEVELS},
+    **{level + MIXED + more: mixed.at(level, FUSED in more) for more in WITH_MIXED for level in LEVELS},
     **{level + CHAINS: partial(chains.drive, level) for level in LEVELS if level in CAUSAL},
     **{level + RESTARTS: restarts.at(level) for level in LEVELS},
     **{level + ESTATES: restarts.at(level, several=True) for level in LEVELS},

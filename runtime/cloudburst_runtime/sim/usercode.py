@@ -21,7 +21,7 @@ from cloudburst_runtime.lattices.wrap import delta, reveal, siblings
 from cloudburst_runtime.levels import CAUSAL
 from cloudburst_runtime.messages import Failure, Overdue
 from cloudburst_runtime.sim import programs
-from cloudburst_runtime.sim.history import Act, Spot
+from cloudburst_runtime.sim.history import GONE, Act, Spot
 from cloudburst_runtime.values import decode, encode
 
 if TYPE_CHECKING:
@@ -172,6 +172,12 @@ class UserCode:
             if request.lattice is None:
                 self._begun(Act("put", request.key, request.value))
             self._put(request)
+        elif isinstance(request, programs.Delete):
+            self._begun(Act("delete", request.key, GONE))
+            self._do("delete", request.key)
+        elif isinstance(request, programs.Output):
+            self._begun(Act("output", request.key, request.value))
+            self._continue(STEP_MS, lambda: None)
         elif isinstance(request, programs.GetAll):
             self._get_all(request)
         elif isinstance(request, programs.Tell):

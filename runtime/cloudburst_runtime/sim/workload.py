@@ -29,9 +29,10 @@ from cloudburst_runtime.messages import (
     Register,
     Result,
 )
-from cloudburst_runtime.sim.history import Act
+from cloudburst_runtime.sim.history import GONE, Act
 from cloudburst_runtime.sim.processes import ClientProcess
 from cloudburst_runtime.sim.programs import ASKING, INVALID, PROGRAMS, counted
+from cloudburst_runtime.sim.usercode import revealed
 from cloudburst_runtime.values import decode, encode
 
 OPERATIONS = 30
@@ -264,7 +265,9 @@ class Session:
 
     def _read(self, act: Act, show: Callable[[Any], Any]) -> None:
         op = self._invoke(act)
-        self.client.read(act.name, act.siblings, self.session, lambda found: self._answered(op, found, show))
+        self.client.read(
+            [act.name], self.session, lambda found: self._answered(op, revealed(found, act.siblings), show)
+        )
 
     def add(self, key: str) -> None:
         """Add to a counter."""
@@ -278,10 +281,10 @@ class Session:
         """Read a counter."""
         self._read(Act("count", key), counted)
 
-    def delete(self, key: str) -> None:
-        """Delete a key."""
-        op = self._invoke(Act("delete", key))
-        self.client.delete(key, partial(self._answered, op))
+    def delete(self, key: str, is_judged: bool = False) -> None:
+        """Delete a key; ``is_judged``: as a write, which whoever misses the key from now on has read."""
+        op = self._invoke(Act("delete", key, GONE if is_judged else None, level=self.level, block=self.block))
+        self.client.delete(key, self.session, partial(self._answered, op))
 
     # ------------------------------------------------------------ calls
 

@@ -9,19 +9,23 @@ two: its steps come after all that its client had finished, and, if the call end
 its client began afterwards. What did not surely happen (``fail``, ``info``, no end) comes before nothing.
 Nor does a racing step, unless one that the call cannot end without has come after it.
 
-Only keys that hold plain unique values, and are never deleted, are judged.
+Only keys that hold plain unique values are judged. What a call gives for its output key is the last write of
+its last step, and is over when the call is. A deletion is a write of `GONE`, which whoever misses the key
+afterwards has read; if it is not the only one of its key, nobody can tell which, and the key is not judged.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from cloudburst_runtime.sim.history import History, Operation, Spot
+from cloudburst_runtime.sim.history import GONE, History, Operation, Spot
 
 FINAL = "final"
 """How the sessions are called that read once nothing moves any more."""
+
+_WRITES = ("put", "delete", "output")
 
 
 class Span(NamedTuple):
@@ -142,7 +146,8 @@ class Record:
         everything = history.everything()
         calls = {each.act.call: each for each in everything if each.act.kind == "call" and each.act.call}
         excluded = set(_unfit(everything))
-        made = (_access(each, calls) for each in everything if each.act.name not in excluded)
+        deleted = {each.act.name: each.begin for each in everything if each.act.kind == "delete"}
+        made = (_access(each, calls, deleted) for each in everything if each.act.name not in excluded)
         return cls(tuple(_raced(filter(None, made), history)))
 
 
@@ -182,15 +187,13 @@ def _apart(access: Access, level: str) -> Access:
 
 
 def _unfit(everything: Iterable[Operation]) -> Iterator[str]:
-    """Keys that are deleted, hold something else than unique strings, or take the results of calls."""
-    written: dict[Any, int] = {}
+    """Keys that hold something else than unique strings, or of which it is unclear why they are missed."""
+    written: set[tuple[str, str]] = set()
     for each in everything:
         kind, name, value = each.act.kind, each.act.name, each.act.value
-        if kind == "call" and each.act.output_key is not None:
-            yield each.act.output_key
-        elif kind == "put" and isinstance(value, str) and value not in written:
-            written[value] = each.begin
-        elif kind in ("put", "delete", "add", "count") or (kind == "get" and _values(each) is None):
+        if kind in _WRITES and isinstance(value, str) and (name, value) not in written:
+            written.add((name, value))
+        elif kind in (*_WRITES, "add", "count") or (kind == "get" and _values(each) is None):
             yield name
 
 
@@ -202,15 +205,19 @@ def _values(read: Operation) -> tuple[str, ...] | None:
     return tuple(seen) if all(isinstance(value, str) for value in seen) else None
 
 
-def _access(each: Operation, calls: dict[str, Operation]) -> Access | None:
+def _access(each: Operation, calls: dict[str, Operation], deleted: dict[str, int]) -> Access | None:
+    """``deleted``: by key, when its deletion began."""
     act = each.act
-    if act.kind not in ("get", "put") or (act.kind == "get" and each.kind != "ok"):
+    if act.kind not in _WRITES and (act.kind != "get" or each.kind != "ok"):
         return None
     end = each.end if each.kind == "ok" else None
     span = Span(each.session, each.begin, end)
     if each.spot is not None:
         span = _span_of(calls[each.spot.call], each.spot)
-    kind, values = ("write", (act.value,)) if act.kind == "put" else ("read", _values(each) or ())
+    if act.kind == "output":
+        end = span.end
+    nothing = (GONE,) if end is not None and deleted.get(act.name, end) < end else ()
+    kind, values = ("read", _values(each) or nothing) if act.kind == "get" else ("write", (act.value,))
     lane, whole = each.session, act.siblings
     return Access(each.begin, kind, act.name, values, lane, end, span, act.level, whole, each.spot, act.block)
 
