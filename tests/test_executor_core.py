@@ -743,11 +743,22 @@ def test_mail_goes_to_the_task_that_runs_and_is_dropped_otherwise(bench):
     address = bench.core.mail_id(task)
     bench.tell("e2", Mail(address, "e2/x", encode("hello")))
     bench.tell("e2", Mail("e1/other", "e2/x", encode("no")))
-    assert [(sender, decode(body)) for sender, body in task.mailbox] == [("e2/x", "hello")]
+    assert [(sender, decode(body)) for sender, body in task.take_mail()] == [("e2/x", "hello")]
     effects = bench.take(Op(task, 7, "send", ("e2/y", encode("back"))))
     peer, mail = one(effects, Mail)
     assert (peer, mail.to, mail.sender) == ("e2", "e2/y", address)
     assert effects[-1] == Reply(7, None)
+
+
+def test_who_takes_mail_goes_on_from_what_its_sender_had_seen_and_passes_that_on(bench):
+    bench.call(1)
+    [task] = bench.core.running
+    bench.tell("e2", Mail(bench.core.mail_id(task), "e2/x", encode("see"), floor={"s2": 7}))
+    assert task.floor == {}
+    task.take_mail()
+    assert task.floor == {"s2": 7}
+    _, mail = one(bench.take(Op(task, 7, "send", ("e3/y", encode("too")))), Mail)
+    assert mail.floor["s2"] == 7
 
 
 def test_an_unknown_event_and_operation_are_refused(bench):

@@ -22,6 +22,7 @@ from cloudburst_runtime.messages import (
     Failure,
     FunctionSpec,
     Header,
+    Mail,
     Pin,
     Plan,
     Result,
@@ -66,7 +67,7 @@ def test_what_is_no_key_is_said(task: Task, wrong: Any) -> None:
 def test_the_library_notes_what_it_is_asked_and_what_it_answers(task: Task) -> None:
     library = Served(task)
     library.store["a"] = delta(7, None, "c1", 1)
-    task.mailbox.append(("e2/x", encode("hello")))
+    task.mailbox.append(Mail("e1/y", "e2/x", encode("hello")))
     assert library.get(["a", "b"]) == {"a": 7, "b": None}
     library.put("c", 3, lattice="counter")
     library.delete("a")

@@ -9,6 +9,7 @@ from cloudburst_runtime.sim import faults
 from cloudburst_runtime.sim.run import (
     BLOCKS,
     GIVEN,
+    LETTERS,
     MIXED,
     WITH_GIVEN,
     WITH_MIXED,
@@ -70,6 +71,12 @@ def test_levels_keep_their_promise_of_references_and_of_keys_that_are_read_toget
 def test_levels_keep_their_promise_of_deletions_output_keys_and_what_clients_read_together(level):
     for seed, more in enumerate(WITH_MIXED):
         check(seed, level + MIXED + more)
+
+
+@pytest.mark.parametrize("level", ["lww", "dsc"])
+def test_who_is_told_of_a_write_by_a_direct_message_finds_it(level):
+    for seed, more in enumerate(["", "/ambush", "/ambush"]):
+        check(seed, level + LETTERS + more)
 
 
 @pytest.mark.parametrize("level", LEVELS)

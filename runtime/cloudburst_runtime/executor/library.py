@@ -213,6 +213,9 @@ class UserLibrary:
     def recv(self, timeout: float | None = 0) -> list[tuple[str, Any]]:
         """The messages that have arrived, as ``(sender's id, message)``.
 
+        From then on `get` shows what their senders had written or read, or something later; but at ``dsrr``
+        and ``atomic`` a key is read again as it was read first, and an atomic call's writes wait for its end.
+
         Parameters
         ----------
         timeout
@@ -220,9 +223,7 @@ class UserLibrary:
         """
         task = self._current
         self._pump(lambda: bool(task.mailbox), to_wait(timeout))
-        arrived = list(task.mailbox)
-        del task.mailbox[: len(arrived)]
-        return self._received(arrived)
+        return self._received(task.take_mail())
 
     def _received(self, mail: list[tuple[str, Value]]) -> list[tuple[str, Any]]:
         return [(sender, decode_own(body)) for sender, body in mail]

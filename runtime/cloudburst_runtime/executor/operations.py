@@ -249,7 +249,8 @@ class Operations:
         return f"{self._name}/{task.id}"
 
     def _send_mail(self, task: Task, to: str, body: Value, now: Millis) -> Effects:
-        mail = Mail(to, self.mail_id(task), body, self._clock.last)
+        floor = joined(self.levels.floor(task), self.cache.floor)
+        mail = Mail(to, self.mail_id(task), body, self._clock.last, floor)
         place = place_of(to)
         return self.on_mail(mail, now) if place == self._name else [Send(place, mail)]
 
@@ -258,7 +259,7 @@ class Operations:
         self._clock.observe(message.clock)
         for task in self._runner.on_stack():
             if self.mail_id(task) == message.to:
-                task.mailbox.append((message.sender, message.body))
+                task.mailbox.append(message)
         return []
 
 

@@ -20,6 +20,7 @@ from cloudburst_runtime.messages import (
     Failure,
     FunctionSpec,
     Header,
+    Mail,
     Message,
     Plan,
     Result,
@@ -154,7 +155,7 @@ class Task(msgspec.Struct, eq=False, gc=False):
     met: dict[str, Vector] = {}
     """By key, the changes that it has read or written there."""
     last_failure: Failure | None = None
-    mailbox: list[tuple[str, Value]] = []
+    mailbox: list[Mail] = []
     cancelled: bool = False
     interrupted: bool = False
     """Whether its user code has been told so."""
@@ -194,6 +195,17 @@ class Task(msgspec.Struct, eq=False, gc=False):
     def hear(self, floor: Vector) -> None:
         """Somebody whom it goes on from knew of these changes."""
         self.floor, self.told = joined(self.floor, floor), joined(self.told, floor)
+
+    def take_mail(self) -> list[tuple[str, Value]]:
+        """Sender and body of what has arrived; from now on it goes on from these senders.
+
+        Not sooner, for then another thread would raise its floor while user code does.
+        """
+        arrived = list(self.mailbox)
+        del self.mailbox[: len(arrived)]
+        for mail in arrived:
+            self.hear(mail.floor)
+        return [(mail.sender, mail.body) for mail in arrived]
 
     def hurry(self, executor: PeerName) -> None:
         """Note whether it is plain, and who hears first of what it gives here. Its plan must be known."""

@@ -302,12 +302,16 @@ class AskLeg(Wire, tag=92):
 
 
 class Mail(Wire, tag=68):
-    """A direct message between functions, to the task whose id is ``to``."""
+    """A direct message between functions, to the task whose id is ``to``.
+
+    ``floor``: the changes that its sender has made or seen; who has received it finds them.
+    """
 
     to: str
     sender: str
     body: Value
     clock: Micros = 0
+    floor: Vector = {}
 
 
 class Recall(Wire, tag=72):

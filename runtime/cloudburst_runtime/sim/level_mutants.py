@@ -25,6 +25,7 @@ from cloudburst_runtime.messages import (
     CallsEnded,
     Due,
     Entry,
+    Mail,
 )
 from cloudburst_runtime.sim.mutant import Mutant
 from cloudburst_runtime.vectors import Vector
@@ -150,6 +151,13 @@ class _Tacit(_AtLevel):
             return store(task, *rest)
 
         endings._store_output = blindly
+
+
+class _Unheeding(_AtLevel):
+    def handle(self, event: Any, now: Millis) -> Any:
+        if type(event) is Received and type(event.message) is Mail:
+            event.message.floor = {}
+        return super().handle(event, now)
 
 
 class _Hoarding(_AtLevel):
@@ -284,6 +292,9 @@ LEVEL_MUTANTS: dict[str, Mutant] = {
     ),
     "output-replaces-nothing": Mutant(
         "a result stays beside what its call has seen of its key", executor=_Tacit, scenario="sk/mixed"
+    ),
+    "mail-without-floor": Mutant(
+        "who is told of a write need not find it", executor=_Unheeding, scenario="lww/letters/ambush"
     ),
     "snapshot-outlives-step": Mutant(
         "what a step has read stays where it was queued", executor=_Clinging, scenario="atomic/given"

@@ -217,13 +217,32 @@ def ponger(who: Who, box: str) -> Steps:
 
 def pinger(who: Who, box: str, body: Any) -> Steps:
     """Find an address in the store, then send a message there."""
+    if (address := (yield from _address_in(box))) is not None:
+        yield Tell(address, body)
+    return term(who.name, who.version, [], [box, body])
+
+
+def _address_in(box: str) -> Steps:
     waited = 0.0
     while (address := (yield Get(box))) is None and waited < RECV_MS:
         yield Sleep(LOOK_AGAIN_MS)
         waited += LOOK_AGAIN_MS
-    if address is not None:
-        yield Tell(address, body)
-    return term(who.name, who.version, [], [box, body])
+    return address
+
+
+def addressee(who: Who, box: str, key: str) -> Steps:
+    """As `ponger`; returns whether it got a message, and what the key has afterwards."""
+    yield Get(key)  # so that the cache has what is soon outdated
+    yield Put(box, who.address)
+    return [bool((yield Listen(RECV_MS))), (yield Get(key))]
+
+
+def announcer(who: Who, box: str, key: str) -> Steps:
+    """As `pinger`, but write the key first."""
+    if (address := (yield from _address_in(box))) is not None:
+        yield Put(key, f"{key}/{who.attempt}")
+        yield Tell(address, key)
+    return who.name
 
 
 def work(who: Who, job: Job, *fed: Any) -> Steps:
@@ -293,7 +312,11 @@ PROGRAMS: dict[str, Program] = {
 NESTING: dict[str, Program] = {"outer": work, "middle": work, "inner": work, "meet": meet, "look": look}
 """Those that `nested` registers."""
 
-_ALL: dict[str, Program] = {**PROGRAMS, **NESTING, "referee": referee, "deal": deal}
+_ALL: dict[str, Program] = {
+    **PROGRAMS,
+    **NESTING,
+    **{program.__name__: program for program in (referee, deal, addressee, announcer)},
+}
 
 ASKING = ("touch", "again", "visit", "ponger", "pinger", *NESTING)
 """Those that ask the user library for something."""

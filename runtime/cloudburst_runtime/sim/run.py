@@ -18,6 +18,7 @@ from cloudburst_runtime.sim import (
     executions,
     faults,
     filling,
+    letters,
     listing,
     mixed,
     nested,
@@ -173,6 +174,9 @@ MIXED = "/mixed"
 """After a level: keys are deleted, take the results of calls, and are read together by clients."""
 WITH_MIXED = ("", STORES, AMBUSH, FUSED + STORES)
 
+LETTERS = "/letters"
+"""After a level: functions tell each other of what they have written."""
+
 FIRST = "/first"
 """After the name of a scenario: calls that have waited for their lease leave together."""
 
@@ -236,6 +240,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     **{level + VOLLEYS: volleys.at(level) for level in LEVELS},
     **{level + GIVEN + more: references.at(level, FUSED in more) for more in WITH_GIVEN for level in LEVELS},
     **{level + MIXED + more: mixed.at(level, FUSED in more) for more in WITH_MIXED for level in LEVELS},
+    **{level + LETTERS + more: letters.at(level) for more in ("", AMBUSH) for level in ("lww", "dsc")},
     **{level + CHAINS: partial(chains.drive, level) for level in LEVELS if level in CAUSAL},
     **{level + RESTARTS: restarts.at(level) for level in LEVELS},
     **{level + ESTATES: restarts.at(level, several=True) for level in LEVELS},

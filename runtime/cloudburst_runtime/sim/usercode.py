@@ -257,10 +257,7 @@ class UserCode:
         self._listening = True
 
     def _mail(self) -> list[tuple[str, Any]]:
-        mailbox = self.tasks[0].mailbox
-        arrived = [(sender, decode(body)) for sender, body in mailbox]
-        mailbox.clear()
-        return arrived
+        return [(sender, decode(body)) for sender, body in self.tasks[0].take_mail()]
 
     # ------------------------------------------------------------ the end
 
