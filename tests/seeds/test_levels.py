@@ -8,9 +8,11 @@ from cloudburst_runtime.levels import CAUSAL, LEVELS
 from cloudburst_runtime.sim import faults
 from cloudburst_runtime.sim.run import (
     BLOCKS,
+    DELETING,
     GIVEN,
     LETTERS,
     MIXED,
+    WITH_DELETING,
     WITH_GIVEN,
     WITH_MIXED,
 )
@@ -77,6 +79,12 @@ def test_levels_keep_their_promise_of_deletions_output_keys_and_what_clients_rea
 def test_who_is_told_of_a_write_by_a_direct_message_finds_it(level):
     for seed, more in enumerate(["", "/ambush", "/ambush"]):
         check(seed, level + LETTERS + more)
+
+
+@pytest.mark.parametrize("level", ["lww", "dsc"])
+def test_what_was_deleted_stays_so_across_restarts(level):
+    for seed, more in enumerate(WITH_DELETING):
+        check(seed, level + DELETING + more)
 
 
 @pytest.mark.parametrize("level", LEVELS)

@@ -86,6 +86,9 @@ class _Mix:
         random = visitor.random
         key = self._watched[visitor.label] = self._doomed[visitor.label].pop(0)
         steps: list[Callable[[], None]] = [partial(visitor.put, random.choice(KEYS))]
+        if visitor.level not in CAUSAL:  # at ``atomic``, the record of this call must not bring it back
+            script = [["put", each, visitor.unique()] for each in (key, *random.sample(KEYS, 2))]
+            steps.append(partial(visitor.visit, 0, [script, []]))
         if visitor.level == "atomic" or random.random() < 0.5:
             steps += [partial(visitor.delete, key, is_judged=True), partial(visitor.get, key)]
             if random.random() < 0.3:

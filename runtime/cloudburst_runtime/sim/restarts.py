@@ -17,7 +17,7 @@ from random import Random
 import msgspec
 
 from cloudburst_runtime.anna.gossip import WINDOW
-from cloudburst_runtime.sim import checkers, crashes, rest
+from cloudburst_runtime.sim import checkers, crashes, deleting, rest
 from cloudburst_runtime.sim.abroad import Host
 from cloudburst_runtime.sim.consistency.judge import broken
 from cloudburst_runtime.sim.consistency.record import FINAL
@@ -43,12 +43,17 @@ SPREAD_MS = 2_000.0
 """How long an attempt that nobody waits for any more may take to write, and stores to hear of it."""
 
 
-def at(level: str, several: bool = False, hosts: int = 0) -> Callable[[World], list[str]]:
-    """The scenario at a level, with one store or ``several``, and stores on so many other hosts."""
-    return partial(drive, level, several, hosts)
+def at(
+    level: str, several: bool = False, hosts: int = 0, deletes: bool = False
+) -> Callable[[World], list[str]]:
+    """The scenario at a level, with one store or ``several``, and stores on so many other hosts.
+
+    ``deletes``: clients spend half their time on the keys of `deleting`.
+    """
+    return partial(drive, level, several, hosts, deletes)
 
 
-def drive(level: str, several: bool, hosts: int, world: World) -> list[str]:
+def drive(level: str, several: bool, hosts: int, deletes: bool, world: World) -> list[str]:
     """Run the scenario; what is wrong."""
     world.hosts = [Host(world, f"host{number}") for number in range(hosts)]
     if world.faults.loss or world.faults.splits:
@@ -57,7 +62,7 @@ def drive(level: str, several: bool, hosts: int, world: World) -> list[str]:
     world.config = msgspec.structs.replace(world.config, state_dir="disk", history_max=luck.choice((1, 3)))
     _set_up(world, level)
     for life in range(1, LIVES):
-        visitors = _begin(world, level, life, ACTIONS, several)
+        visitors = _begin(world, level, life, ACTIONS, deletes, several)
         span = luck.uniform(200.0, 2_500.0)
         if several:
             crashes.plan_stores(world, visitors[0], span)
@@ -66,14 +71,14 @@ def drive(level: str, several: bool, hosts: int, world: World) -> list[str]:
         crash(world, visitors, luck.random() < 0.5)
     world.run(max(world.now, world.faults.heal_at) + 1_000.0)
     world.history.note(world.now, "net", HEALED)
-    visitors = _begin(world, level, LIVES, MORE)
+    visitors = _begin(world, level, LIVES, MORE, deletes)
     world.run(world.now + REST_MS, lambda: all(visitor.done for visitor in visitors))
     world.run(world.now + SPREAD_MS)
     if not world.faults.ordered:  # batches are taken in order, so a resend may bring on only one of them
         world.run(world.now + (WINDOW + 1) * world.config.resend_ms, lambda: not rest.has_gossip(world))
-    _last_reads(world, level)
+    _last_reads(world, level, deletes)
     world.run(world.now + REST_MS)
-    wrong = [*checkers.ends(world.history), *broken(world.history)]
+    wrong = [*checkers.ends(world.history), *broken(world.history), *deleting.undone(world.history)]
     wrong += rest.abandoned(world)
     return [*wrong, *rest.pending(world), *rest.stale(world), *rest.of_two_minds(world)]
 
@@ -86,14 +91,20 @@ def _set_up(world: World, level: str) -> None:
     world.run(SET_UP_MS, lambda: first.done)
 
 
-def _begin(world: World, level: str, life: int, actions: int, lightly: bool = False) -> list[Visitor]:
+def _begin(
+    world: World, level: str, life: int, actions: int, deletes: bool, lightly: bool = False
+) -> list[Visitor]:
     """New clients, which write, read and call; some of their puts do not wait for the disk if ``lightly``."""
     made = []
     for number in range(1, CLIENTS + 1):
         name = f"c{life}{number}"
         visitor = Visitor(world.start_client(name), world.random(f"restarts/{name}"), name, level)
-        for _ in range(actions):
-            visitor.to_do += [partial(_one, visitor, visitor.random, _keys(life), lightly), visitor.wait]
+        one = partial(_one, visitor, visitor.random, _keys(life), lightly)
+        for nth in range(actions):
+            visitor.to_do += [
+                partial(deleting.change, visitor, number) if deletes and nth % 2 else one,
+                visitor.wait,
+            ]
         visitor.go()
         made.append(visitor)
     return made
@@ -135,11 +146,13 @@ def _start(world: World) -> None:
         host.start_soon()
 
 
-def _last_reads(world: World, level: str) -> None:
+def _last_reads(world: World, level: str, deletes: bool) -> None:
     for number in (1, 2):
         client = world.start_client(f"z{number}")
         reader = Visitor(client, world.random(f"restarts/{client.name}"), f"{FINAL}/{number}", level)
         keys = dict.fromkeys(key for life in range(1, LIVES + 1) for key in [*_keys(life), LIGHT])
         reader.to_do += [partial(reader.look, key) for key in keys]
+        for each in range(1, CLIENTS + 1) if deletes else ():
+            reader.to_do += [partial(reader.look, key) for key in deleting.keys_of(each)]
         reader.go()
         world.run(world.now + REST_MS, lambda reader=reader: reader.done)  # type: ignore[misc]

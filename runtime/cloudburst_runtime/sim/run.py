@@ -177,6 +177,10 @@ WITH_MIXED = ("", STORES, AMBUSH, FUSED + STORES)
 LETTERS = "/letters"
 """After a level: functions tell each other of what they have written."""
 
+DELETING = "/deleting"
+"""After a level: keys are put and deleted in turn, across restarts."""
+WITH_DELETING = (RESTARTS, ESTATES, FULL, ABROAD, ABROAD + FULL)
+
 FIRST = "/first"
 """After the name of a scenario: calls that have waited for their lease leave together."""
 
@@ -251,6 +255,11 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
 """By name: drives a world, and returns what is wrong with its history."""
 SCENARIOS |= {
     name.replace("atomic", "atomic" + HEAVY): drive for name, drive in SCENARIOS.items() if "atomic" in name
+}
+SCENARIOS |= {
+    level + DELETING + name: restarts.at(level, name != RESTARTS, 2 * (ABROAD in name), deletes=True)
+    for level in ("lww", "dsc")
+    for name in WITH_DELETING
 }
 SCENARIOS |= {name + FIRST: SCENARIOS[name] for name in (MANY, WEBS, LOADS, RELIEF, "dsc" + VOLLEYS)}
 SCENARIOS |= {name + AHEAD: SCENARIOS[name] for name in (SCATTERED, "atomic" + VOLLEYS)}

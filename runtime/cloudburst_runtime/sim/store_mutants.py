@@ -96,6 +96,11 @@ def _unhurried(persist: Persist) -> Persist:
     return Persist(persist.place, persist.record, False, persist.undo, again=persist.again)
 
 
+class _Reviving(ReplicaCore):
+    def _end(self, *deletion: Any) -> list[Any]:
+        return [effect for effect in super()._end(*deletion) if type(effect) is not Persist]
+
+
 class _Backward(ReplicaCore):
     def __init__(self, config: Config, name: PeerName, found: Recovered | None = None) -> None:
         if found is not None:
@@ -319,6 +324,9 @@ STORE_MUTANTS: dict[str, Mutant] = {
     ),
     "store-waits-for-nobody": Mutant(
         "what only a store has that is away is served without it", store=_Hasty, scenario="lww/abroad"
+    ),
+    "deletion-not-on-disk": Mutant(
+        "a restart brings deleted keys back", replica=_Reviving, scenario="lww/deleting/restarts"
     ),
     "heir-begins-empty": Mutant(
         "who takes a dead store's place has nothing of it", take_over=_nothing, scenario="lww/estates"
