@@ -19,6 +19,7 @@ import msgspec
 
 from cloudburst_nb import runtimes
 from cloudburst_nb.asking import is_whole
+from cloudburst_nb.blaming import frames_of_ours
 from cloudburst_nb.dag import spec_of
 from cloudburst_nb.elsewhere import CLIENT, told
 from cloudburst_nb.errors import CloudburstError, FunctionNotFound, SerializationError
@@ -26,7 +27,7 @@ from cloudburst_nb.function import CloudFunction
 from cloudburst_nb.gathering import Futures
 from cloudburst_nb.interrupting import refusing
 from cloudburst_nb.making import function
-from cloudburst_nb.packaging import Packed, frames_of_ours
+from cloudburst_nb.packaging import Packed
 from cloudburst_nb.pipeline import Dag
 from cloudburst_nb.replication import Stores
 from cloudburst_nb.status import Status

@@ -15,7 +15,6 @@ import contextlib
 import functools
 import inspect
 import os
-import sys
 import types
 import warnings
 from collections.abc import Callable, Mapping
@@ -31,12 +30,13 @@ from cloudburst_runtime.messages import Context, FunctionSpec, LibraryUse
 from cloudburst_runtime.payload import loads
 from cloudburst_runtime.seconds import limit
 from cloudburst_runtime.shell import descriptors
-from cloudburst_runtime.sources import OURS, import_path
+from cloudburst_runtime.sources import import_path
 from cloudburst_runtime.texts import is_text, sendable
 from cloudburst_runtime.values import type_name
 
 from . import beside
 from .asking import is_whole
+from .blaming import frames_of_ours
 from .capturing import (
     Survey,
     Variable,
@@ -67,7 +67,6 @@ __all__ = [
     "CapturedLargeValue",
     "Packed",
     "current_context",
-    "frames_of_ours",
     "pack",
     "raw_reduce",
 ]
@@ -459,16 +458,6 @@ def _report_generators(label: str, raw: object, variables: list[Variable]) -> No
             f"random numbers: make a generator in the function, {own} with a seed for each call"
         )
         warnings.warn(text, CapturedGenerator, stacklevel=frames_of_ours())
-
-
-def frames_of_ours() -> int:
-    """The stack level of the user's line: the first frame outside this project."""
-    level = 1
-    frame: types.FrameType | None = sys._getframe(1)
-    while frame is not None and frame.f_globals.get("__name__", "").partition(".")[0] in OURS:
-        frame = frame.f_back
-        level += 1
-    return level
 
 
 # ---------------------------------------------------------------- where it was registered

@@ -7,16 +7,23 @@ of the same client around it have seen, and they see what is done in it.
 
 from __future__ import annotations
 
+import warnings
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from cloudburst_nb.blaming import frames_of_ours
 from cloudburst_nb.enums import Consistency
-from cloudburst_nb.errors import RuntimeUnavailable
+from cloudburst_nb.errors import ConsistencyError, RuntimeUnavailable
+from cloudburst_runtime import inplace
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.shell.interrupts import put_off
 
 if TYPE_CHECKING:
     from cloudburst_nb.connection import Connection
+
+
+class OutsideOfLevel(UserWarning):
+    """A function uses the store by a client, which does not have the consistency level of its call."""
 
 
 class Entered(NamedTuple):
@@ -127,6 +134,34 @@ def current(client: Any) -> ClientSession | None:
         if entered.session._client is client:
             return entered.seen
         entered = entered.before
+    return None
+
+
+def for_keys(client: Connection, writes: bool = False) -> ClientSession | None:
+    """The same, for a read or a write. In a function, the level of its call is not that of a client.
+
+    Raises
+    ------
+    ConsistencyError
+        For a write outside of sessions in a call at ``"atomic"``: it would stay, though the call fails.
+
+    Warns
+    -----
+    OutsideOfLevel
+        For all else outside of sessions in a call above ``"lww"``.
+    """
+    if ENTERED.get() is not None and (session := current(client)) is not None:
+        return session
+    level = "lww" if inplace.level is None else inplace.level()
+    if level != "lww" and client._shell in inplace.clients:
+        text = (
+            f"this call is at {level!r}, but cb.get, cb.put and cb.delete are not: give the function a first "
+            "parameter `cloudburst`, and use cloudburst.get and cloudburst.put; or, if that is meant, do it "
+            "under `with cb.session('lww'):`"
+        )
+        if writes and level == "atomic":
+            raise ConsistencyError(text)
+        warnings.warn(text, OutsideOfLevel, stacklevel=frames_of_ours())
     return None
 
 

@@ -15,7 +15,7 @@ from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.history import Version, versions_of
 from cloudburst_nb.part import Part
 from cloudburst_nb.reference import CloudburstReference
-from cloudburst_nb.sessions import current, level_of
+from cloudburst_nb.sessions import for_keys, level_of
 from cloudburst_runtime import messages
 from cloudburst_runtime.anna.results import is_shown
 from cloudburst_runtime.config import waits_for_disk
@@ -77,6 +77,8 @@ class Keys(Connection):
             If the key holds another type of lattice.
         StorageFull
             If there is no room for it on disk.
+        ConsistencyError
+            In a function whose call is at ``"atomic"``: that writes by its ``cloudburst`` parameter.
         CallTimeout
             If there is no acknowledgement in time; the value may be in the store.
 
@@ -89,7 +91,7 @@ class Keys(Connection):
         """
         check_name(key, "key")
         sync = self._sync(durability)
-        session = current(self)
+        session = for_keys(self, writes=True)
         adds = False
         if lattice is None and kind_of(value) is not None:
             found = self._shell.store("read", [key], timeout=timeout, session=session)
@@ -180,7 +182,7 @@ class Keys(Connection):
             _refuse_futures(key)
         check_name(key, "key")
         if version is None:
-            (found,) = self._shell.store("read", [key], timeout=timeout, session=current(self))
+            (found,) = self._shell.store("read", [key], timeout=timeout, session=for_keys(self))
         else:
             found = self._version(key, version, timeout)
         if found is None:
@@ -195,7 +197,7 @@ class Keys(Connection):
     def _lattices(self, keys: list[str]) -> list[AnyLattice | None]:
         """What the store has under these keys, as the session in force reads them."""
         names = [check_name(key, "key") for key in keys]
-        return self._shell.store("read", names, timeout=60.0, session=current(self)) if names else []
+        return self._shell.store("read", names, timeout=60.0, session=for_keys(self)) if names else []
 
     def _version(self, key: str, version: int | Version, timeout: float | None) -> Any:
         number, writer = (version.version, version.writer) if isinstance(version, Version) else (version, "")
@@ -267,7 +269,8 @@ class Keys(Connection):
         >>> cb.keys("scratch")
         []
         """
-        self._shell.store("delete", check_name(key, "key"), timeout=timeout, session=current(self))
+        key = check_name(key, "key")
+        self._shell.store("delete", key, timeout=timeout, session=for_keys(self, writes=True))
 
     def ref(self, key: str, *, copy: bool = True) -> CloudburstReference:
         """A reference: as an argument it becomes the value of its key, once that exists.

@@ -57,6 +57,9 @@ answers = 0
 seen: Callable[[], Any] | None = None
 """Gives what the call that runs in this executor has seen of the store, as `effects.Told`, for these."""
 
+level: Callable[[], str] | None = None
+"""Gives its consistency level, which what these do does not have."""
+
 asks: Callable[[str, Any], None] = lambda kind, keys: None  # noqa: E731
 """Is told what these ask of the store, to notice a function that only polls (`shell.usage.Polls`)."""
 

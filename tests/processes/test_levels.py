@@ -9,8 +9,9 @@ import queue
 import signal
 import threading
 import time
+import warnings
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from types import SimpleNamespace
 
 import numpy as np
@@ -503,3 +504,40 @@ def test_a_call_tells_sessions_that_are_within_each_other_what_the_others_have_s
             nothing().get(LIMIT)
         cb.put("within/key", "new")
     assert cb.get("within/key", siblings=True) == ["new"]
+
+
+@cb.function
+def bypass(session):
+    block = cb.session(session) if session else nullcontext()
+    with warnings.catch_warnings(record=True) as caught, block:
+        warnings.simplefilter("always")
+        cb.get("levels/past", None)
+        cb.put("levels/past", 1)
+        cb.delete("levels/past")
+    return [(each.filename, str(each.message).partition(",")[0]) for each in caught]
+
+
+def test_a_function_that_goes_past_the_level_of_its_call_is_warned():
+    assert bypass(None, consistency="dsc").get(LIMIT) == [(__file__, "this call is at 'dsc'")] * 3
+    assert bypass(None).get(LIMIT) == []
+
+
+def test_at_atomic_it_may_write_so_only_in_a_session_of_its_own():
+    with pytest.raises(ConsistencyError, match="first parameter `cloudburst`"):
+        bypass(None, consistency="atomic").get(LIMIT)
+    assert cb.get("levels/past", None) is None
+    assert bypass("lww", consistency="atomic").get(LIMIT) == []
+
+
+def test_an_init_is_of_no_call_and_so_not_warned():
+    @cb.function
+    class Reader:
+        def __init__(self):
+            with warnings.catch_warnings(record=True) as self.caught:
+                warnings.simplefilter("always")
+                cb.get("levels/model", None)
+
+        def run(self):
+            return len(self.caught)
+
+    assert Reader(consistency="dsc").get(LIMIT) == 0

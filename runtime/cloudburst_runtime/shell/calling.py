@@ -62,7 +62,7 @@ class Calling:
         self._run_inline = run_inline
         self.heard = 0
         self.nested: list[Nest | TooDeep] = []
-        inplace.seen, inplace.is_calling = self._seen, board.names
+        inplace.seen, inplace.level, inplace.is_calling = self._seen, self._level, board.names
         inplace.calls, inplace.waits = self._note_calls, self._note_waiting
         inplace.can_suspend, inplace.inline = partial(suspension.is_possible, sandbox), self._inline
 
@@ -98,6 +98,13 @@ class Calling:
     def _seen(self) -> Told:
         tasks = self._sandbox.tasks
         return Told(self._core.operations.levels.floor(tasks[0]) if tasks else {}, self._core.clock.last)
+
+    def _level(self) -> str:
+        """An ``__init__`` is of no call, and another thread may be of one that has ended."""
+        sandbox = self._sandbox
+        if sandbox.loading or sandbox.function_name() is None:
+            return "lww"
+        return self._core.operations.levels.level(sandbox.tasks[0])
 
     def _note_calls(self) -> str:
         """Write on the board that what runs makes calls, and return its name.
