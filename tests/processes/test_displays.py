@@ -51,7 +51,7 @@ def test_gather_with_progress_counts_and_gives_the_values(
     square = cb.function(lambda x: x * x, name="square")
     assert cb.gather(square.map(range(20)), progress=True, timeout=PATIENCE) == [x * x for x in range(20)]
     shown = capsys.readouterr()
-    assert shown.err.startswith("20/20 done, ")
+    assert shown.err.startswith("20/20 done")  # without a rate, if all had ended before it looked
     assert shown.err.count("\n") == 1
     assert shown.out == ""
 
