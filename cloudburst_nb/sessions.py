@@ -143,7 +143,7 @@ def for_keys(client: Connection, writes: bool = False) -> ClientSession | None:
     Raises
     ------
     ConsistencyError
-        For a write outside of sessions in a call at ``"atomic"``: it would stay, though the call fails.
+        For a write outside of sessions by the thread of an ``"atomic"`` call: it would stay if that fails.
 
     Warns
     -----
@@ -152,14 +152,14 @@ def for_keys(client: Connection, writes: bool = False) -> ClientSession | None:
     """
     if ENTERED.get() is not None and (session := current(client)) is not None:
         return session
-    level = "lww" if inplace.level is None else inplace.level()
+    level, is_sure = ("lww", False) if inplace.level is None else inplace.level()
     if level != "lww" and client._shell in inplace.clients:
         text = (
             f"this call is at {level!r}, but cb.get, cb.put and cb.delete are not: give the function a first "
             "parameter `cloudburst`, and use cloudburst.get and cloudburst.put; or, if that is meant, do it "
             "under `with cb.session('lww'):`"
         )
-        if writes and level == "atomic":
+        if writes and is_sure and level == "atomic":
             raise ConsistencyError(text)
         warnings.warn(text, OutsideOfLevel, stacklevel=frames_of_ours())
     return None

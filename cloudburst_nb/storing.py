@@ -262,6 +262,11 @@ class Keys(Connection):
         timeout
             Seconds to wait for the acknowledgement.
 
+        Raises
+        ------
+        ConsistencyError
+            In a function whose call is at ``"atomic"``.
+
         Examples
         --------
         >>> cb.put("scratch", [1, 2])

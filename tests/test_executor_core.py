@@ -761,6 +761,14 @@ def test_who_takes_mail_goes_on_from_what_its_sender_had_seen_and_passes_that_on
     assert mail.floor["s2"] == 7
 
 
+def test_mail_tells_of_what_its_sender_has_only_read(bench):
+    bench.call(1)
+    [task] = bench.core.running
+    bench.core.cache.observe("k", Entry(0, None, {"s2": 7}))
+    _, mail = one(bench.take(Op(task, 7, "send", ("e3/y", encode("see")))), Mail)
+    assert (task.floor, mail.floor["s2"]) == ({}, 7)
+
+
 def test_an_unknown_event_and_operation_are_refused(bench):
     bench.call(1)
     with pytest.raises(TypeError, match="no event"):

@@ -57,8 +57,12 @@ answers = 0
 seen: Callable[[], Any] | None = None
 """Gives what the call that runs in this executor has seen of the store, as `effects.Told`, for these."""
 
-level: Callable[[], str] | None = None
-"""Gives its consistency level, which what these do does not have."""
+level: Callable[[], tuple[str, bool]] | None = None
+"""Gives its consistency level, which what these do does not have, and whether it is surely that call which
+asks: another thread or process may be of one that has ended."""
+
+builds: set[int] = set()
+"""The threads that are in the ``__init__`` of an `InPlace`."""
 
 asks: Callable[[str, Any], None] = lambda kind, keys: None  # noqa: E731
 """Is told what these ask of the store, to notice a function that only polls (`shell.usage.Polls`)."""
@@ -307,8 +311,16 @@ class InPlace:
         if self.instance is None:
             with _building.setdefault(self, threading.RLock()):
                 if self.instance is None:
-                    self.instance = self.cls(*made_with, **self.kwargs)
+                    self.__build(made_with)
         return self.instance.run(*(served(args, kwargs) if self.served_run else args), **kwargs)
+
+    def __build(self, args: tuple[Any, ...]) -> None:
+        unless_within_another = {threading.get_ident()} - builds
+        try:
+            builds.update(unless_within_another)
+            self.instance = self.cls(*args, **self.kwargs)
+        finally:
+            builds.difference_update(unless_within_another)
 
     def __mro_entries__(self, bases: tuple[Any, ...]) -> tuple[type, ...]:
         """What inherits from it inherits from its class."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import multiprocessing
 import os
 import queue
 import signal
@@ -540,4 +541,23 @@ def test_an_init_is_of_no_call_and_so_not_warned():
         def run(self):
             return len(self.caught)
 
-    assert Reader(consistency="dsc").get(LIMIT) == 0
+    @cb.function
+    def names_it():
+        return Reader()
+
+    assert Reader(consistency="dsc").get(LIMIT) == names_it(consistency="dsc").get(LIMIT) == 0
+
+
+def test_a_thread_or_a_process_may_be_of_another_call_and_is_only_warned():
+    @cb.function
+    def beside():
+        with warnings.catch_warnings(record=True) as caught, ThreadPoolExecutor(1) as pool:
+            warnings.simplefilter("always")
+            pool.submit(cb.put, "levels/thread", 1).result()
+        child = multiprocessing.get_context("fork").Process(target=cb.put, args=("levels/child", 2))
+        child.start()
+        child.join()
+        return len(caught)
+
+    assert beside(consistency="atomic").get(LIMIT) == 1
+    assert (cb.get("levels/thread"), cb.get("levels/child")) == (1, 2)

@@ -213,8 +213,9 @@ class UserLibrary:
     def recv(self, timeout: float | None = 0) -> list[tuple[str, Any]]:
         """The messages that have arrived, as ``(sender's id, message)``.
 
-        From then on `get` shows what their senders had written or read, or something later; but at ``dsrr``
-        and ``atomic`` a key is read again as it was read first, and an atomic call's writes wait for its end.
+        From then on `get` shows what their senders had written or read, or something later. Not so at
+        ``dsrr`` and ``atomic``, where all steps of a call read a key as the first of them did, the sender
+        too; and what an atomic call writes waits for its end.
 
         Parameters
         ----------

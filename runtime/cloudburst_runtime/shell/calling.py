@@ -99,12 +99,13 @@ class Calling:
         tasks = self._sandbox.tasks
         return Told(self._core.operations.levels.floor(tasks[0]) if tasks else {}, self._core.clock.last)
 
-    def _level(self) -> str:
-        """An ``__init__`` is of no call, and another thread may be of one that has ended."""
-        sandbox = self._sandbox
-        if sandbox.loading or sandbox.function_name() is None:
-            return "lww"
-        return self._core.operations.levels.level(sandbox.tasks[0])
+    def _level(self) -> tuple[str, bool]:
+        """An ``__init__`` is of no call: its instance is for later ones, too."""
+        sandbox, thread = self._sandbox, threading.get_ident()
+        tasks = sandbox.tasks
+        if not tasks or sandbox.loading or thread in inplace.builds:
+            return "lww", False
+        return self._core.operations.levels.level(tasks[0]), thread == sandbox.thread and not sandbox.forked
 
     def _note_calls(self) -> str:
         """Write on the board that what runs makes calls, and return its name.

@@ -91,7 +91,8 @@ def _excuses(operation: Operation, history: History, crashed: bool) -> list[str]
         return ["LatticeMismatch"]
     if act.kind == "get" and act.block:  # that does not go with what its block had done may be lost
         block = [each for each in history.operations() if each.act.block == act.block]
-        return ["ConsistencyError"] if block[0].op != operation.op or act.value else []
+        is_alone = block[0].op == operation.op and not act.value  # no key was read before it, or with it
+        return [] if is_alone else ["ConsistencyError"]
     if act.kind != "call":
         return []
     excuses = ["CallTimeout"] if act.timeout is not None else []
