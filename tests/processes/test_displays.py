@@ -12,6 +12,7 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.client import Client
+from cloudburst_nb.display.tally import Tally
 from cloudburst_nb.errors import CallTimeout, FunctionNotFound
 from cloudburst_nb.widgets import cards
 from cloudburst_nb.widgets.cards import FunctionCard, StoreCard
@@ -46,12 +47,16 @@ def test_a_failure_shows_the_line_that_failed(client: Client) -> None:
 
 
 def test_gather_with_progress_counts_and_gives_the_values(
-    client: Client, capsys: pytest.CaptureFixture[str]
+    client: Client, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    square = cb.function(lambda x: x * x, name="square")
-    assert cb.gather(square.map(range(20)), progress=True, timeout=PATIENCE) == [x * x for x in range(20)]
+    """The calls wait until they are counted: of those that have ended before, no rate is shown."""
+    begin, key = Tally.begin, client.new_key()
+    monkeypatch.setattr(Tally, "begin", lambda tally: (begin(tally), cb.put(key, True)))
+    square = cb.function(lambda x, _: x * x, name="square")
+    futures = square.map(range(20), [cb.ref(key)] * 20)
+    assert cb.gather(futures, progress=True, timeout=PATIENCE) == [x * x for x in range(20)]
     shown = capsys.readouterr()
-    assert shown.err.startswith("20/20 done")  # without a rate, if all had ended before it looked
+    assert shown.err.startswith("20/20 done, ")
     assert shown.err.count("\n") == 1
     assert shown.out == ""
 
