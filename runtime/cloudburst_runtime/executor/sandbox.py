@@ -35,6 +35,7 @@ from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.library import UserLibrary
 from cloudburst_runtime.executor.printed import Streams, flush_both
 from cloudburst_runtime.executor.seeding import Seeds
+from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import LEFT_OUT, Outcome, Sessionless, Task, wanted_of
 from cloudburst_runtime.executor.whereabouts import Whereabouts
 from cloudburst_runtime.ids import TaskId
@@ -192,6 +193,13 @@ class Sandbox:
         """The name of the function that this thread runs, if it runs any."""
         function = self.tasks[0].function if threading.get_ident() == self.thread and self.tasks else None
         return None if function is None else function.name
+
+    def level(self) -> tuple[str, bool]:
+        """As `inplace.level`. What is imported or built for a function is of no call: later ones use it."""
+        tasks, thread = self.tasks, threading.get_ident()
+        if not tasks or self.loading or thread in inplace.builds:
+            return "lww", False
+        return Levels.level(tasks[0]), thread == self.thread and not self.forked
 
     def run(self, tasks: list[Task]) -> list[Outcome]:
         """Run one task, or a batch of one function's, and say what came of it."""

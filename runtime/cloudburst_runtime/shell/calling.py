@@ -62,7 +62,7 @@ class Calling:
         self._run_inline = run_inline
         self.heard = 0
         self.nested: list[Nest | TooDeep] = []
-        inplace.seen, inplace.level, inplace.is_calling = self._seen, self._level, board.names
+        inplace.seen, inplace.level, inplace.is_calling = self._seen, sandbox.level, board.names
         inplace.calls, inplace.waits = self._note_calls, self._note_waiting
         inplace.can_suspend, inplace.inline = partial(suspension.is_possible, sandbox), self._inline
 
@@ -98,14 +98,6 @@ class Calling:
     def _seen(self) -> Told:
         tasks = self._sandbox.tasks
         return Told(self._core.operations.levels.floor(tasks[0]) if tasks else {}, self._core.clock.last)
-
-    def _level(self) -> tuple[str, bool]:
-        """An ``__init__`` is of no call: its instance is for later ones, too."""
-        sandbox, thread = self._sandbox, threading.get_ident()
-        tasks = sandbox.tasks
-        if not tasks or sandbox.loading or thread in inplace.builds:
-            return "lww", False
-        return self._core.operations.levels.level(tasks[0]), thread == sandbox.thread and not sandbox.forked
 
     def _note_calls(self) -> str:
         """Write on the board that what runs makes calls, and return its name.
