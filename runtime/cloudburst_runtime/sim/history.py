@@ -69,7 +69,7 @@ class Act(NamedTuple):
     `clashes`), ``grow`` and ``grown`` (see `growing`), ``look back`` (see `versions`), ``output`` (a last
     step gives what is to go under its call's output key; it has no end). ``name`` is the key, the function
     or the DAG. For a call, ``value`` has the fixed arguments by node (None: the only source); for ``define``
-    the nodes, the edges, and the names of MULTIEXEC nodes; for a ``get`` the keys that are read along.
+    the nodes, the edges, and the names of MULTIEXEC nodes; for a ``get`` the other keys that are read along.
 
     ``call`` is the call's name in the spots of its steps. ``level`` is the consistency level that was asked
     for. A ``get`` with ``siblings`` ends with the list of all values that lie there side by side. ``block``

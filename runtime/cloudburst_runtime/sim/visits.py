@@ -102,7 +102,7 @@ class Visitor(Session):
         The history has that as one read after the other; of a key that is named again, where it is first.
         """
         acts = [Act("get", key, level=self.level, siblings=key in whole, block=self.block) for key in keys]
-        op = self._invoke(acts[0]._replace(value=keys[1:]))
+        op = self._invoke(acts[0]._replace(value=[key for key in keys if key != keys[0]]))
         self.client.read(keys, self.session, partial(self._found_together, op, acts))
 
     def _found_together(self, op: int, acts: list[Act], found: list[AnyLattice | None] | Failure) -> None:
