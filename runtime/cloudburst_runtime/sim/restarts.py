@@ -43,18 +43,13 @@ SPREAD_MS = 2_000.0
 """How long an attempt that nobody waits for any more may take to write, and stores to hear of it."""
 
 
-def at(
-    level: str, several: bool = False, hosts: int = 0, deletes: bool = False
-) -> Callable[[World], list[str]]:
-    """The scenario at a level, with one store or ``several``, and stores on so many other hosts.
-
-    ``deletes``: clients spend half their time on the keys of `deleting`.
-    """
-    return partial(drive, level, several, hosts, deletes)
+def at(level: str, several: bool = False, hosts: int = 0) -> Callable[[World], list[str]]:
+    """The scenario at a level, with one store or ``several``, and stores on so many other hosts."""
+    return partial(drive, level, several, hosts)
 
 
-def drive(level: str, several: bool, hosts: int, deletes: bool, world: World) -> list[str]:
-    """Run the scenario; what is wrong."""
+def drive(level: str, several: bool, hosts: int, world: World, deletes: bool = False) -> list[str]:
+    """Run the scenario; what is wrong. ``deletes``: half of what clients do is on the keys of `deleting`."""
     world.hosts = [Host(world, f"host{number}") for number in range(hosts)]
     if world.faults.loss or world.faults.splits:
         world.history.note(world.now, "net", "lossy")

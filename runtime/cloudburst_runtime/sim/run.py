@@ -202,7 +202,7 @@ IN_COMPANY = (
 )
 """Those in which calls travel together."""
 
-SCENARIOS: dict[str, Callable[[World], list[str]]] = {
+SCENARIOS: dict[str, Callable[..., list[str]]] = {
     "calls": calls.drive,
     "calls" + STORES: calls.drive_several,
     "calls" + TIGHT: calls.drive_several,
@@ -257,7 +257,7 @@ SCENARIOS |= {
     name.replace("atomic", "atomic" + HEAVY): drive for name, drive in SCENARIOS.items() if "atomic" in name
 }
 SCENARIOS |= {
-    level + DELETING + name: restarts.at(level, name != RESTARTS, 2 * (ABROAD in name), deletes=True)
+    level + DELETING + name: partial(SCENARIOS[level + name], deletes=True)
     for level in ("lww", "dsc")
     for name in WITH_DELETING
 }
