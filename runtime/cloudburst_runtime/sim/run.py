@@ -179,7 +179,16 @@ LETTERS = "/letters"
 
 DELETING = "/deleting"
 """After a level: keys are put and deleted in turn, across restarts."""
-WITH_DELETING = (RESTARTS, ESTATES, FULL, ABROAD, ABROAD + FULL)
+
+_RESTARTING = {
+    RESTARTS: (False, 0),
+    ESTATES: (True, 0),
+    FULL: (True, 0),
+    ABROAD: (True, 2),
+    ABROAD + FULL: (True, 2),
+}
+"""The scenarios with restarts: whether there are several stores, and how many other hosts."""
+WITH_DELETING = tuple(_RESTARTING)
 
 FIRST = "/first"
 """After the name of a scenario: calls that have waited for their lease leave together."""
@@ -202,7 +211,7 @@ IN_COMPANY = (
 )
 """Those in which calls travel together."""
 
-SCENARIOS: dict[str, Callable[..., list[str]]] = {
+SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     "calls": calls.drive,
     "calls" + STORES: calls.drive_several,
     "calls" + TIGHT: calls.drive_several,
@@ -246,20 +255,16 @@ SCENARIOS: dict[str, Callable[..., list[str]]] = {
     **{level + MIXED + more: mixed.at(level, FUSED in more) for more in WITH_MIXED for level in LEVELS},
     **{level + LETTERS + more: letters.at(level) for more in ("", AMBUSH) for level in ("lww", "dsc")},
     **{level + CHAINS: partial(chains.drive, level) for level in LEVELS if level in CAUSAL},
-    **{level + RESTARTS: restarts.at(level) for level in LEVELS},
-    **{level + ESTATES: restarts.at(level, several=True) for level in LEVELS},
-    **{level + FULL: restarts.at(level, several=True) for level in LEVELS},
-    **{level + ABROAD + FULL: restarts.at(level, several=True, hosts=2) for level in LEVELS},
-    **{level + ABROAD: restarts.at(level, several=True, hosts=2) for level in LEVELS},
+    **{level + name: restarts.at(level, *how) for name, how in _RESTARTING.items() for level in LEVELS},
 }
 """By name: drives a world, and returns what is wrong with its history."""
 SCENARIOS |= {
     name.replace("atomic", "atomic" + HEAVY): drive for name, drive in SCENARIOS.items() if "atomic" in name
 }
 SCENARIOS |= {
-    level + DELETING + name: partial(SCENARIOS[level + name], deletes=True)
+    level + DELETING + name: partial(restarts.drive, level, *how, deletes=True)
     for level in ("lww", "dsc")
-    for name in WITH_DELETING
+    for name, how in _RESTARTING.items()
 }
 SCENARIOS |= {name + FIRST: SCENARIOS[name] for name in (MANY, WEBS, LOADS, RELIEF, "dsc" + VOLLEYS)}
 SCENARIOS |= {name + AHEAD: SCENARIOS[name] for name in (SCATTERED, "atomic" + VOLLEYS)}
