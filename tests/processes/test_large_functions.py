@@ -14,6 +14,7 @@ from cloudburst_runtime.shell import arena_file
 from tests.packing import cell
 from tests.processes.test_arena import pytestmark as needs_arenas
 from tests.processes.test_arena import used
+from tests.processes.test_stalls import are_ready
 from tests.processes.watching import PATIENCE, directory_of, eventually, runtime
 
 pytestmark = [needs_arenas, pytest.mark.filterwarnings("ignore::cloudburst_nb.packaging.CapturedLargeValue")]
@@ -67,6 +68,7 @@ def test_what_it_writes_to_them_stays_with_that_function_on_that_executor(option
             return os.getpid(), self.own[-1, -1]
 
     with runtime(executors_min=2, executors_max=2, policy="round-robin", **options) as client:
+        eventually(lambda: are_ready(client, 2))
         for name in ("one", "other"):
             count = client.function(Bound, name=name).bind(table)
             found = [count().get(PATIENCE) for _ in range(4)]
