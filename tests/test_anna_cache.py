@@ -13,6 +13,7 @@ from cloudburst_runtime.anna.freshness import EARLY_MAX
 from cloudburst_runtime.anna.interest import Interest
 from cloudburst_runtime.anna.outbox import TIMER, Answer, Effect, Terms
 from cloudburst_runtime.anna.shelf import ABSENT_MAX, ENTRY_OVERHEAD_BYTES, UNREAD_BYTES, UNREAD_MAX
+from cloudburst_runtime.anna.sources import Sources
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, SetTimer, Timer
 from cloudburst_runtime.ids import HybridClock
@@ -125,6 +126,24 @@ def test_a_floor_that_one_store_has_reached_says_nothing_of_others(cache: Driven
     sources.freshness("s2")
     sources.hold("k", "s2")
     assert cache.core.peek("k", floor) is None
+
+
+@pytest.mark.parametrize("told", ["before", "amid", "by an update"])
+def test_another_store_is_asked_for_no_less_than_a_key_was_shown_to_have(cache: Driven, told: str) -> None:
+    ring, sources = Ring(1, Members(["node", "s2"]), replication=2), Sources("e1")
+    sources.adopt(ring)
+    key = next(key for key in map(str, count()) if sources.store_of(key) == "s2")
+    [_, get], _ = cache.read(7, key)
+    early, entry = Entry(0, Max(1), {"node": 3}), Entry(0, Max(2), {"node": 4})
+    messages = {
+        "before": [GetReply(get.req, [entry], 4, 0, 1), ring],
+        "amid": [ring, GetReply(get.req, [entry], 4, 0, 1)],
+        "by an update": [GetReply(get.req, [early], 3, 0, 1), ring, Update(1, 1, 4, key, entry)],
+    }
+    for message in messages[told]:
+        cache.tell(message)
+    cache.core._subscription.give_up([key])
+    assert cache.read(8, key)[0][-1].floor == {"node": 4}
 
 
 def test_a_key_that_another_thread_drops_amid_a_peek_is_asked_for(

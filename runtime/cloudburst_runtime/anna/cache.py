@@ -359,6 +359,8 @@ class CacheCore:
         for key, entry in zip(request.message.keys, entries, strict=False):
             known = entry or Entry(0, None)
             self._subscription.observe(key, known)
+            if not self._sources.are_one:
+                self._sources.see_at(store, key, known.version)
             if self.interest is not None:
                 self.interest.asked(key, known.version, self._held.get(key, known).lattice)
             if is_lost(known.lattice):

@@ -5,6 +5,9 @@ Law: names, keys and numbers only. With one store, the node's, nothing here is m
 Each key that is held has a *home*, the store that watches it for us. A floor names changes of several
 stores: those of the home by the home's own account, those of others as far as the home says that it
 includes them, and for a single key also those that it was asked for with.
+
+No key is shown older than it was shown here before. One store never goes back; and when another one is asked
+for a key, the request names what was seen until then.
 """
 
 from __future__ import annotations
@@ -62,6 +65,7 @@ class Sources:
         self._homes: dict[str, PeerName] = {}  # of the keys that are held, unless it is the node
         self._asked: dict[str, Vector] = {}  # the floors that these keys were asked for with
         self._seen: Vector = {}
+        self._elsewhere: Vector = {}  # what was seen of keys at other stores than are asked for them now
 
     # ------------------------------------------------------------ which store
 
@@ -98,11 +102,13 @@ class Sources:
         self.ring = ring
         self._circle = Circle(ring.current.names, ring.replication, ring.current.factors)
         self._become_several()
+        self._elsewhere = self._seen
         return True
 
     def lose(self, store: PeerName) -> None:
         """The store is gone; no other ever has its name."""
         self._gone[store] = None
+        self._elsewhere = self._seen
 
     # ------------------------------------------------------------ how fresh
 
@@ -128,6 +134,11 @@ class Sources:
             self._become_several()
             self._seen = joined(self._seen, version)
 
+    def see_at(self, store: PeerName, key: str, version: Vector) -> None:
+        """A store has shown this version of a key. Another one that is asked for it next may be behind."""
+        if store != self.store_of(key):
+            self._elsewhere = joined(self._elsewhere, version)
+
     def see_change(self, store: PeerName, seq: int) -> None:
         """This change of a store was seen here."""
         if not self.are_one or store != NODE:
@@ -138,7 +149,7 @@ class Sources:
         if self.are_one and (not floor or (len(floor) == 1 and NODE in floor)):
             return NOTHING
         self._become_several()
-        return floor
+        return joined(floor, self._elsewhere)
 
     def _become_several(self) -> None:
         if self.are_one:

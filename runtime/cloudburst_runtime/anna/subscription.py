@@ -90,6 +90,8 @@ class Subscription:
             return []
         fresh.receive(update.number, update.seq, now, update.known)
         self.observe(update.key, update.entry)
+        if not self._sources.are_one:
+            self._sources.see_at(store, update.key, update.entry.version)
         if update.key in self._held:
             effects = self._absorb(update, interest)
         else:
