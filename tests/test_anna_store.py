@@ -19,7 +19,7 @@ from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.transactions import record_key
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, SetTimer, Timer
-from cloudburst_runtime.lattices import Counter, Max, Mixed, SetLattice
+from cloudburst_runtime.lattices import LWW, Counter, Max, Mixed, SetLattice
 from cloudburst_runtime.messages import (
     OVERTAKEN,
     TAKEN,
@@ -48,6 +48,7 @@ from cloudburst_runtime.messages import (
     Want,
     Wanted,
 )
+from cloudburst_runtime.values import encode
 
 CONFIG = Config(resend_ms=1000.0, anti_entropy_ms=10_000.0, stats_ms=2000.0)
 
@@ -196,6 +197,33 @@ def pulling() -> tuple[Bench, Pulled]:
     [(_, pull)] = sent(bench.tell("e1", Get(1, ["k"], floor={"s2": 5})), Pull)
     assert pull.has == {"k": head}
     return bench, Pulled(pull.req, [head], bench.told(1, 5), heads=["k"])
+
+
+def test_an_addition_waits_for_what_it_depends_on_and_a_plain_value_does_not() -> None:
+    bench, first = Bench("s2", "s3", replication=3), SetLattice({b"a": None})
+    assert sent(bench.tell("e1", Put(1, "plain", LWW(7, "e1", encode(1)), deps={"s2": 5})), Pull) == []
+    [(store, pull)] = sent(bench.tell("e1", Put(2, "set", SetLattice({b"b": None}), deps={"s2": 5})), Pull)
+    assert (store, bench.store.replica.entry("set")) == ("s2", None)
+    bench.tell("s2", Pulled(pull.req, [Entry(0, first, {"s2": 4})], bench.told(0, 5)))
+    assert bench.store.replica.entry("set").lattice == SetLattice({b"a": None, b"b": None})
+    assert sent(bench.tell("e1", Put(3, "set", SetLattice({b"c": None}), deps={"s2": 5})), Pull) == []
+
+
+@pytest.mark.parametrize(
+    ("deps", "full", "is_taken"),
+    [
+        ({"s3": 9}, {"s3": 9}, False),
+        ({}, {"s3": 9}, True),  # its writer had not seen that
+        ({"s3": 9}, {}, True),  # that change was of another key
+    ],
+)
+def test_a_gossiped_addition_that_has_overtaken_its_cause_is_asked_for_whole(deps, full, is_taken) -> None:
+    bench = Bench("s2", "s3", replication=3)
+    bench.tell("s2", Gossip(bench.told(1, 1), ["k"], [Entry(0, SetLattice({b"a": None}), {"s2": 1})]))
+    part = Entry(0, SetLattice({b"c": None}), {"s2": 2}, deps)
+    gossip = Gossip(bench.told(2, 2), ["k"], [part], {"k": 1}, full={"k": {"s2": 2, **full}})
+    [(_, heard)] = sent(bench.tell("s2", gossip), Heard)
+    assert (heard.number, heard.plain) == ((2, False) if is_taken else (1, True))
 
 
 def test_a_store_that_has_all_there_is_serves_its_own() -> None:

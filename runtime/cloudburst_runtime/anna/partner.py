@@ -29,7 +29,7 @@ from cloudburst_runtime.anna.usage import Usage
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Load, Received, Send, Timer
 from cloudburst_runtime.ids import NODE, Millis, PeerName
-from cloudburst_runtime.lattices.wrap import is_lost
+from cloudburst_runtime.lattices.wrap import adds_up, is_lost
 from cloudburst_runtime.messages import (
     Compare,
     Compared,
@@ -48,7 +48,7 @@ from cloudburst_runtime.messages import (
     Wanted,
 )
 from cloudburst_runtime.unanswered import at_rest
-from cloudburst_runtime.vectors import Vector
+from cloudburst_runtime.vectors import NOTHING, Vector
 
 TIMER = "store"
 
@@ -230,7 +230,27 @@ class Partner:
     def _is_whole(self, peer: PeerName, message: Gossip, key: str, entry: Entry) -> bool:
         """Whether a gossiped entry is there, and so is what it goes on from."""
         base = message.bases.get(key)
-        return not is_lost(entry.lattice) and (base is None or self.deltas.builds_on(key, entry, base, peer))
+        if is_lost(entry.lattice):
+            return False
+        return base is None or (
+            self.deltas.builds_on(key, entry, base, peer) and not self._is_early(peer, message, key, entry)
+        )
+
+    def _is_early(self, peer: PeerName, message: Gossip, key: str, part: Entry) -> bool:
+        """Whether an addition has overtaken one to the same key that it depends on, from a third store.
+
+        The causal delta-merging condition (Almeida, Shoker, Baquero: "Delta State Replicated Data Types",
+        JPDC 2018), but only for what the writer has seen: else most parts would fail it.
+        """
+        if not part.deps or not adds_up(part.lattice):
+            return False
+        mine, theirs = self.replica.records.head(key), message.full[key]
+        has = NOTHING if mine is None else mine.version
+        return any(
+            min(number, theirs.get(store, 0)) > max(has.get(store, 0), self.exchange.informed(store))
+            for store, number in part.deps.items()
+            if store not in (peer, self.name)
+        )
 
     def _on_heard(self, peer: PeerName, message: Heard, now: Millis) -> Effects:
         effects: Effects = []

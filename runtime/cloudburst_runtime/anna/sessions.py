@@ -15,8 +15,10 @@ from msgspec.structs import replace
 
 from cloudburst_runtime.anna.outbox import Terms
 from cloudburst_runtime.ids import Micros
+from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.causal import Context
-from cloudburst_runtime.lattices.wrap import seen_of
+from cloudburst_runtime.lattices.wrap import adds_up, seen_of
+from cloudburst_runtime.levels import CAUSAL, DEPENDENT
 from cloudburst_runtime.messages import Due, Entry, Fix, Session
 from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import Vector, covers, joined
@@ -139,6 +141,14 @@ def see_all(session: Session, seen: SeenByKey) -> None:
     """A session learns what another has seen."""
     for key, more in seen.items():
         _see(session, key, more)
+
+
+def depends(level: str, lattice: AnyLattice | None) -> bool:
+    """Whether a write, or without a lattice a deletion, names the changes that its session has seen.
+
+    At ``sk`` an addition does, for it is to be shown only with the earlier ones to its key.
+    """
+    return level in DEPENDENT or (level in CAUSAL and adds_up(lattice))
 
 
 def terms(session: Session | None, key: str, deps: Vector, known: Vector) -> Terms:

@@ -11,7 +11,8 @@ has the change (`safety`): so two have it, whichever one dies. If a deletion ove
 told to put again. A put that is to be made once is taken of one attempt alone (`fences`).
 
 *Reads* go to any owner, and carry the floor of their session. An owner that is not informed up to it *pulls*
-the key from the stores concerned before it answers.
+the key from the stores concerned before it answers. So it does before it takes an addition that depends on
+changes, to a set or a counter say: else it would show that without an earlier one of the same session.
 
 *Changes of the ring.* An owner compares each part that has changed hands, or lost an owner, with all of its
 sources, former owners among them (`reconcile`); until then it pulls what it is asked for, unless it was
@@ -40,7 +41,7 @@ from cloudburst_runtime.anna.surveyor import Surveyor
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Load, Loaded, PeerLost, Received, Send, SetTimer, Timer, Unwritten
 from cloudburst_runtime.ids import NODE, Millis, PeerName
-from cloudburst_runtime.lattices.wrap import is_lost
+from cloudburst_runtime.lattices.wrap import adds_up, is_lost
 from cloudburst_runtime.messages import (
     OVERTAKEN,
     Delete,
@@ -284,14 +285,19 @@ class StoreCore(Surveyor):
                 return [Send(peer, Elsewhere(message.req, owners.ring))]
         if owners.has_absent and self._is_absent(Received(peer, message), keys, now):
             return []
-        floor = message.floor if type(message) is Get else {}
-        lacking = self._lacking(keys, floor)
+        lacking = self._lacking(keys, self._floor_of(message))
         epoch, attempt = (owners.epoch, message.attempt) if type(message) is Put and message.once else (0, 0)
         if attempt:
             lacking |= dict.fromkeys(self._holders(keys[0]), keys)
         if lacking:
             return self.pulls.begin(Received(peer, message), lacking, now, epoch, attempt)
         return self._serve(peer, message, now)
+
+    def _floor_of(self, message: Request) -> Vector:
+        """The changes that its keys must include before a request is served."""
+        if type(message) is Put:
+            return message.deps if adds_up(message.lattice) else {}
+        return message.floor if type(message) is Get else {}
 
     def _lacking(self, keys: Iterable[str], floor: Vector) -> dict[PeerName, list[str]]:
         """Whom to ask about which of the keys before they may be served."""

@@ -20,7 +20,7 @@ from cloudburst_runtime.anna.outbox import Terms
 from cloudburst_runtime.client.blocks import Block, onward
 from cloudburst_runtime.client.pasts import NO_PAST, Past, latest
 from cloudburst_runtime.ids import PeerName
-from cloudburst_runtime.lattices import Causal, Custom
+from cloudburst_runtime.lattices import AnyLattice, Causal, Custom
 from cloudburst_runtime.levels import CAUSAL, DEPENDENT
 from cloudburst_runtime.messages import Due, Entry, Result, Session
 from cloudburst_runtime.vectors import Vector, joined
@@ -174,12 +174,12 @@ class ClientSession:
         if self.level in DEPENDENT:
             self._seen.floor = joined(self._seen.floor, floor)
 
-    def terms(self, key: str, floor: Vector, known: Vector) -> Terms:
+    def terms(self, key: str, floor: Vector, known: Vector, lattice: AnyLattice | None = None) -> Terms:
         """What a write comes with, by a client that has seen all changes up to ``floor``.
 
         Of this key it may have ``known`` those up to there.
         """
-        deps = floor if self.level in DEPENDENT else {}
+        deps = floor if sessions.depends(self.level, lattice) else {}
         return sessions.terms(self._known(key) if self._around else self._seen.session, key, deps, known)
 
     def past(self) -> Past:

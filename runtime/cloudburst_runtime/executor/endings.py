@@ -314,7 +314,7 @@ class Endings:
         op = self._operations.begin(stored)
         made = draft if levels.level(task) in CAUSAL else LWW
         lattice = task.output or made(self._clock.tick(now), self._name, value)
-        written = self._operations.cache.write(op, key, lattice, now, terms=levels.terms(task, key))
+        written = self._operations.cache.write(op, key, lattice, now, terms=levels.terms(task, key, lattice))
         return self._operations.pass_on(written, now)
 
     # ------------------------------------------------------------ a failure

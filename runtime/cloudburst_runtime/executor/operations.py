@@ -228,7 +228,7 @@ class Operations:
         if self.levels.level(task) == "atomic":
             return [Reply(number, self.levels.buffer(task, key, lattice, sync))]
         op = self.begin(lambda result, later: self._changed(task, number, key, result))
-        terms = self.levels.terms(task, key)
+        terms = self.levels.terms(task, key, lattice)
         if lattice is None:
             return self.pass_on(self.cache.delete(op, key, now, terms), now)
         return self.pass_on(self.cache.write(op, key, lattice, now, sync, terms), now)

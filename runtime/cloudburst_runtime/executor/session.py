@@ -22,7 +22,7 @@ from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.lattices import LWW, AnyLattice, Causal, Custom
 from cloudburst_runtime.levels import CAUSAL, DEPENDENT, REPEATABLE
 from cloudburst_runtime.messages import WAITS, Entry, Failure, Ref, Session
-from cloudburst_runtime.vectors import HEARD, Vector, joined
+from cloudburst_runtime.vectors import HEARD, NOTHING, Vector, joined
 
 
 class Levels:
@@ -199,11 +199,12 @@ class Levels:
 
     # ------------------------------------------------------------ writes
 
-    def terms(self, task: Task, key: str) -> Terms:
-        """What a write of this task comes with."""
-        session = task.session
-        depends = session is not None and session.level in DEPENDENT
-        return sessions.terms(session, key, self.floor(task) if depends else {}, self.known(task, key))
+    def terms(self, task: Task, key: str, lattice: AnyLattice | None) -> Terms:
+        """What a write of this task comes with, or without a lattice a deletion."""
+        session, deps = task.session, {}
+        if session is not None and sessions.depends(session.level, lattice):
+            deps = joined(self.floor(task), task.met.get(key, NOTHING))  # at ``sk`` no read raises the floor
+        return sessions.terms(session, key, deps, self.known(task, key))
 
     @staticmethod
     def known(task: Task, key: str) -> Vector:

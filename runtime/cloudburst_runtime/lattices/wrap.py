@@ -230,6 +230,11 @@ def siblings(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode
     return [reveal(lattice, decode, key)]
 
 
+def adds_up(lattice: AnyLattice | None) -> bool:
+    """Whether this is of a type whose writes show together, as those to a set, not one in place of others."""
+    return lattice is not None and type(lattice) not in (LWW, Causal, Atomic)
+
+
 def counts(lattice: AnyLattice) -> bool:
     """Whether there is a counter in an element."""
     if type(lattice) in (LWW, Causal):  # as below, for classes of msgspec take long to say what is of them

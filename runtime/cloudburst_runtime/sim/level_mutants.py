@@ -20,6 +20,7 @@ from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
+from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
     AskCallsEnded,
     CallsEnded,
@@ -132,8 +133,8 @@ class _Rootless(Levels):
     def floor(self, task: Task) -> Vector:
         return {}
 
-    def terms(self, task: Task, key: str) -> Terms:
-        return msgspec.structs.replace(super().terms(task, key), deps={})
+    def terms(self, task: Task, key: str, lattice: AnyLattice | None) -> Terms:
+        return msgspec.structs.replace(super().terms(task, key, lattice), deps={})
 
 
 class _Independent(_AtLevel):
@@ -178,9 +179,9 @@ class _Hoarding(_AtLevel):
 
 
 class _Amnesiac(ClientSession):
-    def terms(self, key: str, floor: Vector, known: Vector) -> Terms:
+    def terms(self, key: str, floor: Vector, known: Vector, lattice: AnyLattice | None = None) -> Terms:
         self._seen.session.seen.clear()
-        return super().terms(key, floor, known)
+        return super().terms(key, floor, known, lattice)
 
 
 class _Hindsighted(ClientSession):
