@@ -29,7 +29,7 @@ class Tale:
     def put(self, session: str, key: str, value: str, kind: str = "ok", block: str = "") -> None:
         self.end(session, self.begin(session, Act("put", key, value, block=block)), kind=kind)
 
-    def get(self, session: str, key: str, value: str | None, block: str = "") -> None:
+    def get(self, session: str, key: str, value: str | set[str] | None, block: str = "") -> None:
         self.end(session, self.begin(session, Act("get", key, block=block)), value)
 
     def siblings(self, session: str, key: str, *values: str) -> None:
@@ -60,7 +60,12 @@ class Call:
         return self._step(node, Act("put", key, value), None, after, cache)
 
     def get(
-        self, node: int, key: str, value: str | None, after: tuple[int, ...] = (), cache: str = "e1"
+        self,
+        node: int,
+        key: str,
+        value: str | set[str] | None,
+        after: tuple[int, ...] = (),
+        cache: str = "e1",
     ) -> Call:
         return self._step(node, Act("get", key), value, after, cache)
 

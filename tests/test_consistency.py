@@ -294,6 +294,23 @@ def test_who_goes_on_from_two_branches_reads_nothing_that_neither_has_read(tale)
     only(branches(tale, "old", "later"), "/2 on e1 read x → later, and", "/0 on e1 read x → own")
 
 
+@pytest.mark.parametrize(("first", "then", "violations"), [("ab", "ab", 0), ("b", "b", 1), ("b", "ab", 0)])
+def test_who_goes_on_from_two_branches_may_read_more_of_a_set_and_not_less(tale, first, then, violations):
+    call = tale.call("c1").put(0, "set", "a").get(0, "set", {"a"})
+    tale.put("c2", "set", "b")
+    call.get(1, "set", {*first}, cache="e2").get(2, "set", {*then}, after=(0, 1)).done()
+    assert len(tale.found(repeatable)) == violations
+
+
+def test_a_later_element_of_a_set_does_not_stand_for_an_earlier_one(tale):
+    tale.put("c1", "set", "a")
+    tale.put("c1", "set", "b")
+    tale.get("c2", "set", {"a", "b"})
+    tale.get("c3", "set", {"b"})
+    only(tale.found(siblings.per_key), "c3 read set → b and misses a")
+    assert tale.found(siblings.superseded) == []
+
+
 def test_another_executions_write_does_not_excuse(tale):
     call, other = tale.call("c1"), tale.call("c2")
     call.get(0, "x", None)

@@ -51,6 +51,7 @@ SHOWN_BY = {
     "snapshot-reverted": 20932,
     "standstill-of-one": 8,
     "store-acknowledges-alone": 2,
+    "store-adds-early": 90,
     "store-lists-the-deleted": 14,
     "store-reads-behind": 34,
     "store-waits-for-nobody": 8,
@@ -145,6 +146,10 @@ LEVEL_REGRESSIONS = (
     ("mk/mixed", 6),  # an update overtook the answer for several keys, and one of them was shown as of then
     ("dsc/mixed/ambush", 117),  # who missed a key did not find what a function had written before deleting it
     ("dsc/mixed/ambush", 293),  # the same of a client
+    ("lww/piles/ambush", 26),  # a function found a key, and missed it at another store after the next ring
+    ("dsc/piles/ambush", 27),  # a store took an addition to a set without having one that it depended on
+    ("dsc/piles/ambush", 31),  # the same by gossip
+    ("sk/piles/ambush", 8),  # the same without dependencies on other keys
 )
 
 

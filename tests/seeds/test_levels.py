@@ -12,9 +12,11 @@ from cloudburst_runtime.sim.run import (
     GIVEN,
     LETTERS,
     MIXED,
+    PILED,
     WITH_DELETING,
     WITH_GIVEN,
     WITH_MIXED,
+    WITH_PILES,
 )
 from tests.simulating import LEVEL_SEEDS, STORES_SEEDS, Came, check, ran
 
@@ -73,6 +75,12 @@ def test_levels_keep_their_promise_of_references_and_of_keys_that_are_read_toget
 def test_levels_keep_their_promise_of_deletions_output_keys_and_what_clients_read_together(level):
     for seed, more in enumerate(WITH_MIXED):
         check(seed, level + MIXED + more)
+
+
+@pytest.mark.parametrize("level", WITH_PILES)
+def test_levels_keep_their_promise_of_sets_maps_and_counters(level):
+    for seed, more in enumerate(["", "/ambush"]):
+        check(seed, level + PILED + more)
 
 
 @pytest.mark.parametrize("level", ["lww", "dsc"])

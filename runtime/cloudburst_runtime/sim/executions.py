@@ -18,6 +18,7 @@ from cloudburst_runtime.sim.consistency.judge import broken
 from cloudburst_runtime.sim.consistency.record import FINAL
 from cloudburst_runtime.sim.consistency.survival import HEALED
 from cloudburst_runtime.sim.history import History
+from cloudburst_runtime.sim.piles import PILES
 from cloudburst_runtime.sim.visits import SHAPES, Script, Visitor, size
 from cloudburst_runtime.sim.world import World
 
@@ -42,6 +43,18 @@ def at(level: str) -> Callable[[World], list[str]]:
 def fused_at(level: str) -> Callable[[World], list[str]]:
     """The same with functions that are known to use nothing but the store, so that chains are one task."""
     return partial(drive, level, one, set_up=set_up_fusible)
+
+
+def piled_at(level: str) -> Callable[[World], list[str]]:
+    """The same with sets, maps and counters: all of them, or one that all contend for."""
+    return partial(_drive_piles, level)
+
+
+def _drive_piles(level: str, world: World) -> list[str]:
+    # A set has no stamps: by skewed clocks, a plain put may lose to one that its writer has heard of by that.
+    every = (KEYS[0], *PILES) if level in CAUSAL else PILES
+    keys = world.random("piles").choice([every, *((key,) for key in PILES)])
+    return drive(level, partial(one, keys=keys), world, keys=keys)
 
 
 def set_up_fusible(visitor: Visitor) -> None:
@@ -115,29 +128,29 @@ def _block(visitor: Visitor) -> None:
         visitor.to_do[:0] = [then, visitor.wait]
 
 
-def one(visitor: Visitor) -> None:
+def one(visitor: Visitor, keys: Sequence[str] = KEYS) -> None:
     """An execution, a read or a write, which stands alone."""
     visitor.begin()
-    _act_once(visitor)
+    _act_once(visitor, keys)
 
 
-def _act_once(visitor: Visitor) -> None:
+def _act_once(visitor: Visitor, keys: Sequence[str] = KEYS) -> None:
     random = visitor.random
     pick = random.random()
     if pick < 0.7:
         shape = random.randrange(len(SHAPES))
-        visitor.visit(shape, [script(visitor) for _ in range(size(shape))])
+        visitor.visit(shape, [script(visitor, keys) for _ in range(size(shape))])
     elif pick < 0.85:
-        visitor.look(random.choice(KEYS))
+        visitor.look(random.choice(keys))
     else:
-        visitor.put(random.choice(KEYS))
+        visitor.put(random.choice(keys))
 
 
-def script(visitor: Visitor) -> Script:
+def script(visitor: Visitor, keys: Sequence[str] = KEYS) -> Script:
     """What one function is to read and write."""
     random = visitor.random
     steps = random.choice((0, 1, 2, 2, 3))
-    return [_step(visitor, random.choice(KEYS), random.random() < 0.35) for _ in range(steps)]
+    return [_step(visitor, random.choice(keys), random.random() < 0.35) for _ in range(steps)]
 
 
 def _step(visitor: Visitor, key: str, write: bool) -> list[str | None]:

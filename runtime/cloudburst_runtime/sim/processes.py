@@ -68,6 +68,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.sim.faults import SkewedClock
 from cloudburst_runtime.sim.history import moved
+from cloudburst_runtime.sim.piles import as_put
 from cloudburst_runtime.sim.usercode import STEP_MS, UserCode, revealed, time_to_load
 from cloudburst_runtime.unanswered import at_rest
 
@@ -311,7 +312,7 @@ class ClientProcess(Process):
     ) -> None:
         """Merge a value into a key; ``sync``: whether to wait for the disk."""
         level = "lww" if session is None else session.level
-        element = delta(value, lattice, self.name, self.clock.tick(self.world.now), level)
+        element = delta(*as_put(key, value, lattice), self.name, self.clock.tick(self.world.now), level)
         own, known = self.core.requests.store.own, partial(self.core.requests.sights.of, key)
         if session is None and not sync and self.world.buffers.write(self.name, own, key, element, known):
             then(None)

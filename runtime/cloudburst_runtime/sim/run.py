@@ -174,6 +174,10 @@ MIXED = "/mixed"
 """After a level: keys are deleted, take the results of calls, and are read together by clients."""
 WITH_MIXED = ("", STORES, AMBUSH, FUSED + STORES)
 
+PILED = "/piles"
+"""After a level: keys hold sets, maps and counters. A function at ``atomic`` cannot write those."""
+WITH_PILES = tuple(level for level in LEVELS if level != "atomic")
+
 LETTERS = "/letters"
 """After a level: functions tell each other of what they have written."""
 
@@ -253,6 +257,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     **{level + VOLLEYS: volleys.at(level) for level in LEVELS},
     **{level + GIVEN + more: references.at(level, FUSED in more) for more in WITH_GIVEN for level in LEVELS},
     **{level + MIXED + more: mixed.at(level, FUSED in more) for more in WITH_MIXED for level in LEVELS},
+    **{level + PILED + more: executions.piled_at(level) for more in ("", AMBUSH) for level in WITH_PILES},
     **{level + LETTERS + more: letters.at(level) for more in ("", AMBUSH) for level in ("lww", "dsc")},
     **{level + CHAINS: partial(chains.drive, level) for level in LEVELS if level in CAUSAL},
     **{level + name: restarts.at(level, *how) for name, how in _RESTARTING.items() for level in LEVELS},

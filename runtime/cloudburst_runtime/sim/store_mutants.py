@@ -162,6 +162,11 @@ class _Behind(StoreCore):
         return False
 
 
+class _Impatient(StoreCore):
+    def _floor_of(self, message: Any) -> Vector:
+        return {} if type(message) is Put else super()._floor_of(message)
+
+
 class _Trusting(StoreCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
@@ -281,6 +286,9 @@ STORE_MUTANTS: dict[str, Mutant] = {
     ),
     "store-reads-behind": Mutant(
         "a store answers with less than the reader has seen", store=_Behind, scenario="lww/stores"
+    ),
+    "store-adds-early": Mutant(
+        "a set has an element without one that it depends on", store=_Impatient, scenario="dsc/piles/ambush"
     ),
     "replica-ignores-disk": Mutant(
         "a put is acknowledged before it is on disk, whatever it asks for",

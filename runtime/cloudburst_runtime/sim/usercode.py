@@ -22,6 +22,7 @@ from cloudburst_runtime.levels import CAUSAL
 from cloudburst_runtime.messages import Failure, Overdue
 from cloudburst_runtime.sim import programs
 from cloudburst_runtime.sim.history import GONE, Act, Spot
+from cloudburst_runtime.sim.piles import as_put
 from cloudburst_runtime.values import decode, encode
 
 if TYPE_CHECKING:
@@ -213,7 +214,7 @@ class UserCode:
     def _put(self, request: programs.Put) -> None:
         core = self.process.core
         stamp = core.clock.tick(self.world.now)
-        element = delta(request.value, request.lattice, core.name, stamp, self.level)
+        element = delta(*as_put(*request), core.name, stamp, self.level)
         task, own = self._asker, core.operations.cache.own
         known = partial(Levels.known, task, request.key)
         if task.session is None and self.world.buffers.write(core.name, own, request.key, element, known):

@@ -201,10 +201,12 @@ class Causality:
         """A write of ``required`` that a read should have shown and did not; None if all is well.
 
         A read of all siblings misses what none of them comes after; another one misses a write that comes
-        after the value that it returned. A value that nobody wrote misses nothing.
+        after the value that it returned. A value that nobody wrote misses nothing. A set misses all that
+        is not in it.
         """
         access, sources = self.record.accesses[position], self.read_from[position]
-        lacking = required & self.of_key.get(access.key, 0) & ~self.closed(sources)
+        covered = self.bits(sources) if access.piles else self.closed(sources)
+        lacking = required & self.of_key.get(access.key, 0) & ~covered
         if not lacking or (access.values and not sources):
             return None
         if access.whole or not sources:

@@ -9,7 +9,8 @@ two: its steps come after all that its client had finished, and, if the call end
 its client began afterwards. What did not surely happen (``fail``, ``info``, no end) comes before nothing.
 Nor does a racing step, unless one that the call cannot end without has come after it.
 
-Only keys that hold plain unique values are judged. What a call gives for its output key is the last write of
+Only keys that hold plain unique values, or sets of them (`piles`), are judged.
+ What a call gives for its output key is the last write of
 its last step, and is over when the call is. A deletion is a write of `GONE`, which whoever misses the key
 afterwards has read; if it is not the only one of its key, nobody can tell which, and the key is not judged.
 """
@@ -21,6 +22,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from cloudburst_runtime.sim.history import GONE, History, Operation, Spot
+from cloudburst_runtime.sim.piles import PILES, elements
 
 FINAL = "final"
 """How the sessions are called that read once nothing moves any more."""
@@ -97,6 +99,11 @@ class Access(NamedTuple):
         """Whether a write surely stands: an atomic one does once its execution has ended well."""
         whole = self.level == "atomic" and self.spot is not None
         return (self.span.end if whole else self.end) is not None
+
+    @property
+    def piles(self) -> bool:
+        """Whether no write of its key replaces another."""
+        return self.key in PILES
 
     @property
     def final(self) -> bool:
@@ -201,6 +208,8 @@ def _values(read: Operation) -> tuple[str, ...] | None:
     """What a read saw; None if that is nothing that the checkers know."""
     if read.kind != "ok" or read.value is None:
         return ()
+    if read.act.name in PILES:
+        return tuple(elements(read.act.name, read.value))
     seen = read.value if isinstance(read.value, list | tuple) else [read.value]
     return tuple(seen) if all(isinstance(value, str) for value in seen) else None
 
@@ -218,7 +227,7 @@ def _access(each: Operation, calls: dict[str, Operation], deleted: dict[str, int
         end = span.end
     nothing = (GONE,) if end is not None and deleted.get(act.name, end) < end else ()
     kind, values = ("read", _values(each) or nothing) if act.kind == "get" else ("write", (act.value,))
-    lane, whole = each.session, act.siblings
+    lane, whole = each.session, act.siblings or act.name in PILES
     return Access(each.begin, kind, act.name, values, lane, end, span, act.level, whole, each.spot, act.block)
 
 

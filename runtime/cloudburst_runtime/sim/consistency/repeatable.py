@@ -48,6 +48,9 @@ def _agree(causality: Causality, seen: list[Bits], one: int, other: int) -> bool
 def _goes_on(causality: Causality, seen: list[Bits], position: int, other: int) -> bool:
     """Whether a read shows what had been read before it, and what may be later than what the other shows."""
     accesses, shown = causality.record.accesses, causality.read_from[position]
+    if accesses[position].piles:
+        was_read = not causality.bits(shown) & ~seen[position]
+        return was_read and set(shown).issuperset(causality.read_from[other])
     ends = [accesses[write].end for write in shown if seen[position] & causality.bits([write])]
     begins = [accesses[write].number for write in causality.read_from[other]]
     return bool(ends) and all(end is None or end > begin for end in ends for begin in begins)

@@ -24,7 +24,7 @@ def superseded(causality: Causality) -> Iterator[Violation]:
     """What a function or client had seen when it wrote does not lie beside its write."""
     known = _known(causality)
     for position, sources in enumerate(causality.read_from):
-        for newer in sources:
+        for newer in () if causality.record.accesses[position].piles else sources:
             for older in sources:
                 if known[newer] & causality.bits([older]):
                     yield _superseded(*(causality.record.accesses[each] for each in (position, newer, older)))
