@@ -130,6 +130,26 @@ def test_an_executor_at_rest_looks_for_garbage_only_when_it_has_grown(monkeypatc
     assert collected == [400, 100]
 
 
+@pytest.mark.parametrize(
+    ("is_limited", "is_enabled", "expected"),
+    [(False, True, [4, "rest"]), (True, True, [1, 2, 3, 4, 5]), (True, False, [])],
+)
+def test_garbage_that_holds_shared_memory_waits_for_a_rest_unless_that_is_much_or_scarce(
+    monkeypatch, is_limited, is_enabled, expected
+):
+    moments, collected = [], []
+    monkeypatch.setattr(memory, "private", lambda: 20 * MIB)
+    monkeypatch.setattr(heap.gc, "isenabled", lambda: is_enabled)
+    monkeypatch.setattr(heap.gc, "collect", lambda: collected.append(moments[-1]))
+    garbage = heap.Garbage(is_limited)
+    for number in range(1, 6):
+        moments.append(number)
+        garbage.note_unloaded(10 * MIB)
+    moments.append("rest")
+    garbage.give_back()
+    assert (collected, garbage.is_due()) == (expected, False)
+
+
 def test_a_store_gives_memory_back_each_time_that_it_holds_much_less(monkeypatch):
     held, given = [], []
     monkeypatch.setattr(heap, "give_back", lambda: given.append(held[-1] // MIB))

@@ -500,16 +500,12 @@ def test_failures_of_an_init_before_a_call_came_do_not_count_against_it(build):
     assert [build(ready_at=1599.0).failure is None for _ in range(2)] == [False, True]
 
 
-@pytest.mark.parametrize("is_enabled", [True, False])
-def test_unloading_what_held_shared_memory_collects_garbage_unless_that_is_turned_off(
-    is_enabled, monkeypatch
-):
-    collector = Mock(**{"isenabled.return_value": is_enabled})
-    monkeypatch.setattr("cloudburst_runtime.executor.sandbox.gc", collector)
-    sandbox = Sandbox(SimpleNamespace(), Streams(100), dropped=lambda: [("f", 1)])
-    sandbox._loaded["f", 1] = SimpleNamespace(holds_shared=True)
+def test_unloading_tells_how_much_shared_memory_it_has_left_in_the_garbage():
+    sandbox = Sandbox(SimpleNamespace(), Streams(100), dropped=lambda: [("f", 1), ("f", 2), ("never", 1)])
+    sandbox._loaded = {("f", version): SimpleNamespace(shared_bytes=100) for version in (1, 2)}
+    sandbox.on_unloaded = Mock()
     sandbox._unload()
-    assert (sandbox._loaded, collector.collect.called) == ({}, is_enabled)
+    assert (sandbox._loaded, sandbox.on_unloaded.call_args.args) == ({}, (200,))
 
 
 @pytest.mark.parametrize(

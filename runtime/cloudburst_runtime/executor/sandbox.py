@@ -11,7 +11,6 @@ called per request.
 from __future__ import annotations
 
 import contextlib
-import gc
 import os
 import sys
 import threading
@@ -80,8 +79,8 @@ class Loaded(Struct, frozen=True):
     """An instance may have kept the one that its ``__init__`` got."""
     context: Context
     edition: editions.Edition
-    holds_shared: bool
-    """Its arrays may be a mapping of shared memory, which stays taken for as long as they live."""
+    shared_bytes: int
+    """Its arrays may be a mapping of so much shared memory, which stays taken for as long as they live."""
 
 
 class Timing(Protocol):
@@ -122,6 +121,7 @@ class Sandbox:
         Whether its function is being loaded, or built; and when that was last over.
     on_unloaded
         Called when versions were forgotten, before the next is loaded: they lie in cycles with their globals.
+        It gets the bytes of shared memory that they hold.
     stopwatch
         None: functions may take as long as they like, as under a debugger.
     """
@@ -156,7 +156,7 @@ class Sandbox:
         self.thread = threading.get_ident()
         self.ballast = Ballast()
         self.stopwatch: Timing | None = None
-        self.on_unloaded: Callable[[], None] = lambda: None
+        self.on_unloaded: Callable[[int], None] = lambda shared_bytes: None
         self.load_ms = 0.0
         """How long it took to load the function of the task that runs."""
         self._asyncio: asyncio.AbstractEventLoop | None = None
@@ -571,8 +571,9 @@ class Sandbox:
         call = (
             self._load_class(function, edition) if function.kind == "class" else _unpickled(function, edition)
         )
-        holds_shared = function.shared is not None and payload.has_buffers(function.pickled())
-        loaded = Loaded(call, function.library, function.library_init, context, edition, holds_shared)
+        shared = function.shared
+        shared_bytes = shared.nbytes if shared is not None and payload.has_buffers(function.pickled()) else 0
+        loaded = Loaded(call, function.library, function.library_init, context, edition, shared_bytes)
         self._loaded[(function.name, function.version)] = loaded
         return loaded
 
@@ -603,17 +604,15 @@ class Sandbox:
 
     def _unload(self) -> None:
         """Forget the versions that no call needs any more, with all that they captured or built."""
-        before, held_shared = len(self._loaded), False
+        before, shared_bytes = len(self._loaded), 0
         for key in self._dropped():
-            held_shared |= key in self._loaded and self._loaded.pop(key).holds_shared
+            shared_bytes += self._loaded.pop(key).shared_bytes if key in self._loaded else 0
             self._setbacks.pop(key, None)
         if len(self._loaded) < before:
             definitions.forget()  # their methods may have its globals
             for clear in getattr(typing, "_cleanups", ()):  # `Optional[Own]` is cached, and keeps that class
                 clear()
-            if held_shared and gc.isenabled():  # shared memory does not show as growth of this process
-                gc.collect()
-            self.on_unloaded()
+            self.on_unloaded(shared_bytes)
 
 
 def _unpickled(function: FunctionSpec, edition: editions.Edition) -> Any:

@@ -177,8 +177,8 @@ class ExecutorProcess:
         self._numbers = itertools.count(1)
         self.counter = Counter()
         self._rests_at: Millis | None = None
-        self._garbage = heap.Garbage()
-        self.sandbox.on_unloaded = self._garbage.give_back_if_grown
+        self._garbage = heap.Garbage(is_limited=bool(config.executor_memory_bytes))
+        self.sandbox.on_unloaded = self._garbage.note_unloaded
         self._cancelling = Cancelling(self.sandbox, slate.dial)
         self._throttle = Throttle()
         self._usage = Usage(in_memory=not (config.state_dir or config.listen))
@@ -439,7 +439,7 @@ class ExecutorProcess:
 
     def _rest_briefly(self) -> bool:
         """`_rest` amid the wait; False, with nothing done, if counts are to be told or garbage looked for."""
-        if self.counter.due is not None or self._garbage.has_grown():
+        if self.counter.due is not None or self._garbage.is_due():
             return False
         self._rest(now_ms())
         return True

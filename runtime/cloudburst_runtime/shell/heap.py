@@ -64,29 +64,44 @@ def give_back() -> None:
 
 
 class Garbage:
-    """What functions have left in cycles. Python looks for it only while further objects are made."""
+    """What functions have left in cycles. Python looks for it only while further objects are made.
 
-    def __init__(self) -> None:
+    To look takes the longer the more objects there are: 30 ms with pandas imported.
+
+    Parameters
+    ----------
+    is_limited
+        Whether the process has a memory limit, towards which private mappings count.
+    """
+
+    def __init__(self, is_limited: bool = False) -> None:
         self._least = memory.private()
+        self._shared = 0  # what the garbage may hold of shared memory, which does not show as growth
+        self._shared_max = 0 if is_limited else WORTH_BYTES
 
-    def has_grown(self) -> bool:
-        """Whether the process has, by enough to look for garbage; if not, `give_back` is brief."""
+    def is_due(self) -> bool:
+        """Whether `give_back` would look for garbage; if not, it is brief."""
+        return bool(self._shared) or self._has_grown()
+
+    def _has_grown(self) -> bool:
         return memory.private() > self._least + max(WORTH_BYTES, self._least // 4)
 
-    def give_back_if_grown(self) -> None:
-        """`give_back` amid work, where there may be much new garbage."""
-        if self.has_grown():
+    def note_unloaded(self, shared_bytes: int) -> None:
+        """Functions were dropped amid work, with so much shared memory: `give_back`, unless that can wait."""
+        self._shared += shared_bytes
+        if self._shared > self._shared_max or self._has_grown():
             self.give_back()
 
     def give_back(self) -> None:
-        """Give back all that is free; garbage too, if the process `has_grown` even so."""
+        """Give back all that is free; garbage too, if that `is_due` even so."""
         give_back()
-        if self.has_grown() and gc.isenabled():
+        if self.is_due() and gc.isenabled():
             gc.collect()
             give_back()
             self._least = memory.private()
         else:
             self._least = min(self._least, memory.private())
+        self._shared = 0
 
 
 class Kept:
