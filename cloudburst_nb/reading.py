@@ -15,7 +15,7 @@ import textwrap
 import tokenize
 import types
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 from cloudburst_runtime.annotated import signature
 
@@ -51,10 +51,9 @@ def _class_source(cls: type) -> str:
         if not isinstance(method, types.FunctionType):
             continue
         lines = linecache.getlines(method.__code__.co_filename)
-        for node in _classes(lines):
-            last = node.end_lineno or node.lineno
-            if node.name == cls.__name__ and node.lineno <= method.__code__.co_firstlineno <= last:
-                return _text_of(node, lines)
+        for place in _classes("".join(lines)):
+            if place.name == cls.__name__ and place.head <= method.__code__.co_firstlineno <= place.last:
+                return place.text(lines)
     return _class_in_cells(cls) if cls.__module__ == "__main__" else ""
 
 
@@ -65,25 +64,38 @@ def _class_in_cells(cls: type) -> str:
         if len(entry) != 4 or entry[1] is not None:  # it is in a file
             continue
         if any(line.startswith(head) for line in entry[2]):  # few cells need be parsed
-            for node in _classes(entry[2]):
-                if node.name == cls.__name__ and node.col_offset == 0:
-                    return _text_of(node, entry[2])
+            for place in _classes("".join(entry[2])):
+                if place.name == cls.__name__ and not place.indent:
+                    return place.text(entry[2])
     return ""
 
 
-def _text_of(node: ast.ClassDef, lines: list[str]) -> str:
-    first = min([node.lineno, *(decorator.lineno for decorator in node.decorator_list)])
-    return textwrap.dedent("".join(lines[first - 1 : node.end_lineno]))
+class _Place(NamedTuple):
+    """Where a class is: the lines of its first decorator, of its name and of its end, and its column."""
+
+    name: str
+    first: int
+    head: int
+    last: int
+    indent: int
+
+    @classmethod
+    def of(cls, node: ast.ClassDef) -> _Place:
+        first = min([node.lineno, *(decorator.lineno for decorator in node.decorator_list)])
+        return cls(node.name, first, node.lineno, node.end_lineno or node.lineno, node.col_offset)
+
+    def text(self, lines: list[str]) -> str:
+        return textwrap.dedent("".join(lines[self.first - 1 : self.last]))
 
 
-def _classes(lines: list[str]) -> Iterator[ast.ClassDef]:
+@functools.lru_cache(maxsize=16)
+def _classes(text: str) -> tuple[_Place, ...]:
+    """Those of a file or a cell; to parse 1,000 lines takes ten times as long as to register a class."""
     try:
-        tree = ast.parse("".join(lines))
+        tree = ast.parse(text)
     except SyntaxError:  # a cell with magics in it
-        return
-    for node in ast.walk(tree):
-        if isinstance(node, ast.ClassDef):
-            yield node
+        return ()
+    return tuple(_Place.of(node) for node in ast.walk(tree) if isinstance(node, ast.ClassDef))
 
 
 def cells_of(parts: Iterable[object]) -> dict[str, str]:
