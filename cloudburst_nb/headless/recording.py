@@ -88,7 +88,7 @@ class Taping:
         draft.log.mend()
         seconds = {ended.number: ended.seconds for ended in job.ended}
         draft.log.append(cells_of(job.notebook, job.indices, seconds))
-        entries = Files(draft.folder).entries_so_far()
+        entries = Files(draft.folder).entries_so_far().entries
         head = recording.head(sum(isinstance(entry, Called) for entry in entries))
         head.notebook, head.cells = request.notebook.name, request.cells
         head.folder = os.path.relpath(request.notebook.resolve().parent, draft.target.resolve())

@@ -90,7 +90,7 @@ def _found(future: CloudburstFuture) -> tuple[Record, int]:
             continue
         folder, index = place
         is_whole = recording.digest or (folder / "record.json").exists()
-        record = _whole(folder) if is_whole else read_draft(folder)
+        record = _held(_whole(folder) if is_whole else read_draft(folder, *_LAST))
         if recording.digest not in ("", record.head.log_digest):
             raise RecordError(f"{folder}: another record took the place of the one of this call")
         return record, index
@@ -100,12 +100,17 @@ def _found(future: CloudburstFuture) -> tuple[Record, int]:
 
 
 def _whole(folder: Path) -> Record:
-    """A finished record; the log of the last one is not read again, for its calls are often gone through."""
+    """A finished record."""
     files = Files(folder)
     head = files.head()
-    record = next((each for each in _LAST if each.head == head), None) or read(folder)
-    _LAST[:] = [record] if head.log_bytes <= HELD_LOG_BYTES_MAX else []
-    return replace(record, files=files)  # the values that are read are not held on to
+    return next((replace(each, files=files) for each in _LAST if each.head == head), None) or read(folder)
+
+
+def _held(record: Record) -> Record:
+    """The log of the last record is not read again, for its calls are often gone through; its values are."""
+    is_short = record.head.log_bytes <= HELD_LOG_BYTES_MAX
+    _LAST[:] = [replace(record, files=Files(record.files.folder))] if is_short else []
+    return record
 
 
 def _nothing(future: CloudburstFuture, node: str | None, functions: list[str], planned: bool) -> str:

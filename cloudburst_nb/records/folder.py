@@ -21,7 +21,7 @@ import zlib
 from collections import OrderedDict
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from cloudburst_nb.content import digest_of
 from cloudburst_nb.records.errors import RecordError
@@ -241,6 +241,14 @@ def _own_name(path: str | os.PathLike[str]) -> str:
 # ---------------------------------------------------------------- reading
 
 
+class SoFar(NamedTuple):
+    """Entries of a draft, whether they follow those that were known, and how far the log was read."""
+
+    entries: list[LogEntry]
+    are_further: bool
+    head: Head
+
+
 class Files:
     """The files of a record, or of a draft.
 
@@ -282,12 +290,15 @@ class Files:
             raise RecordError(f"{self.folder}: the record's log is not the one that its {HEAD} belongs to")
         return found
 
-    def entries_so_far(self) -> list[LogEntry]:
-        """The log of a record that is still being written."""
+    def entries_so_far(self, known: Head | None = None) -> SoFar:
+        """The log of a record that is still being written; if it begins as ``known`` says, only the rest."""
+        data = self._read(LOG)
+        start = known.log_bytes if known and digest_of(data[: known.log_bytes]) == known.log_digest else 0
         try:
-            return entries_of(self._read(LOG))
+            entries, good = entries_of(data, start), len(data)
         except Damaged as damage:
-            return damage.entries
+            entries, good = damage.entries, damage.good
+        return SoFar(entries, bool(start), Head(log_bytes=good, log_digest=digest_of(data[:good])))
 
     def data(self, part: Part) -> bytes:
         """The bytes of a part."""

@@ -272,8 +272,8 @@ def block(entries: Sequence[LogEntry]) -> bytes:
     return _FRAME.pack(len(packed), zlib.crc32(packed)) + packed
 
 
-def entries_of(data: bytes) -> list[LogEntry]:
-    """The entries of a whole log.
+def entries_of(data: bytes, start: int = 0) -> list[LogEntry]:
+    """The entries of a whole log, or from the block that begins at ``start``.
 
     Raises
     ------
@@ -288,7 +288,7 @@ def entries_of(data: bytes) -> list[LogEntry]:
     if not data.startswith(MAGIC):
         raise Damaged(_wrong_beginning(data), [], 0)
     found: list[LogEntry] = []
-    at = len(MAGIC)
+    at = start or len(MAGIC)
     while at < len(data):
         if len(data) - at < _FRAME.size:
             raise Damaged("it is cut short", found, at)

@@ -153,10 +153,24 @@ def read(directory: str | os.PathLike[str]) -> Record:
     return _sorted_into(Record(files, head), files.entries(head))
 
 
-def read_draft(folder: Path) -> Record:
-    """What there is already of a record that is still being written."""
+def read_draft(folder: Path, earlier: Record | None = None) -> Record:
+    """What there is already of a record that is still being written.
+
+    ``earlier``: one that was read before, and stays as it is. If its log is how this one begins, that part
+    is not decoded again.
+    """
     files = Files(folder)
-    return _sorted_into(Record(files, Head()), files.entries_so_far())
+    entries, are_further, head = files.entries_so_far(None if earlier is None else earlier.head)
+    record = Record(files, head)
+    if earlier is not None and are_further:
+        record.environment = earlier.environment
+        record.functions |= earlier.functions
+        record.runtimes += earlier.runtimes
+        record.dags += earlier.dags
+        record.calls += earlier.calls
+        record.stored += earlier.stored
+        record.cells += earlier.cells
+    return _sorted_into(record, entries)
 
 
 def _sorted_into(record: Record, entries: list[LogEntry]) -> Record:

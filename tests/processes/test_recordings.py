@@ -11,6 +11,7 @@ import time
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -19,6 +20,7 @@ import cloudburst_nb as cb
 from cloudburst_nb.content import content_of
 from cloudburst_nb.headless.replays import replay_of
 from cloudburst_nb.records.errors import RecordError
+from cloudburst_nb.records.format import _decoded
 from cloudburst_nb.records.record import read
 from cloudburst_nb.records.recorder import WatchedShell
 from cloudburst_nb.records.replaying import args_of
@@ -138,6 +140,21 @@ def test_numbers_that_a_function_of_a_dag_is_given_by_name_are_recorded(tmp_path
     with cb.record(tmp_path / "r"):
         future = chain(increment=4)
     assert cb.replay(future, node="increment") == 5
+
+
+def test_replays_amid_a_recording_decode_each_block_once_and_keep_recordings_apart(tmp_path, monkeypatch):
+    decode = Mock(wraps=_decoded)
+    monkeypatch.setattr("cloudburst_nb.records.format._decoded", decode)
+    add = cb.function(increment)
+    for start in (0, 100):
+        with cb.record(tmp_path / f"r{start}"):
+            futures = []
+            for number in range(start, start + 5):
+                futures.append(add(number))
+                futures[-1].get()
+                assert [cb.replay(each) for each in futures] == list(range(start + 1, number + 2))
+    blocks = [call.args[0] for call in decode.call_args_list]
+    assert len(blocks) == len(set(blocks)) >= 10
 
 
 def test_a_client_is_not_looked_into() -> None:
