@@ -128,6 +128,21 @@ def test_a_floor_that_one_store_has_reached_says_nothing_of_others(cache: Driven
     assert cache.core.peek("k", floor) is None
 
 
+def test_a_cache_that_has_not_heard_of_other_stores_has_none_of_their_changes(cache: Driven) -> None:
+    cache.hold("k", Max(1), seq=5)
+    assert cache.core.peek("k", {"s2": 3}) is None
+    assert cache.core.peek_all(["k"], {"s2": 3}) is None
+
+
+def test_the_store_after_a_lost_one_is_asked_for_no_less_than_that_has_shown(cache: Driven) -> None:
+    cache.tell(Ring(1, Members(["node", "s2"]), replication=2))
+    key = next(key for key in map(str, count()) if cache.core.store_of(key) == "s2")
+    [_, get], _ = cache.read(7, key)
+    cache.core.handle(Received("s2", GetReply(get.req, [Entry(0, Max(2), {"s2": 4})], 4, 0, 1)), 0.0)
+    cache.core.handle(PeerLost("s2"), 0.0)
+    assert cache.read(8, key)[0][-1].floor == {"s2": 4}
+
+
 @pytest.mark.parametrize("told", ["before", "amid", "by an update"])
 def test_another_store_is_asked_for_no_less_than_a_key_was_shown_to_have(cache: Driven, told: str) -> None:
     ring, sources = Ring(1, Members(["node", "s2"]), replication=2), Sources("e1")

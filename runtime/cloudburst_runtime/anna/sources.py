@@ -159,7 +159,7 @@ class Sources:
     def covers(self, key: str, floor: Vector) -> bool:
         """Whether what is held of a key includes all changes up to ``floor``."""
         if self.are_one:
-            if len(floor) != 1 or floor.get(NODE, 0) > self.fresh[NODE].synced:
+            if len(floor) != 1 or NODE not in floor or floor[NODE] > self.fresh[NODE].synced:
                 return False
             self.covered = floor
             return True
