@@ -10,6 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.anna.arcs import Arcs
+from cloudburst_runtime.anna.gossip import PUT_OFF_MAX
 from cloudburst_runtime.anna.reconcile import HASHED_MAX, PAUSE_MS, SWEPT_MAX
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.replica import ReplicaCore
@@ -217,13 +218,34 @@ def test_an_addition_waits_for_what_it_depends_on_and_a_plain_value_does_not() -
         ({"s3": 9}, {}, True),  # that change was of another key
     ],
 )
-def test_a_gossiped_addition_that_has_overtaken_its_cause_is_asked_for_whole(deps, full, is_taken) -> None:
+def test_a_gossiped_addition_that_has_overtaken_its_cause_is_asked_for_again(deps, full, is_taken) -> None:
     bench = Bench("s2", "s3", replication=3)
     bench.tell("s2", Gossip(bench.told(1, 1), ["k"], [Entry(0, SetLattice({b"a": None}), {"s2": 1})]))
     part = Entry(0, SetLattice({b"c": None}), {"s2": 2}, deps)
     gossip = Gossip(bench.told(2, 2), ["k"], [part], {"k": 1}, full={"k": {"s2": 2, **full}})
-    [(_, heard)] = sent(bench.tell("s2", gossip), Heard)
-    assert (heard.number, heard.plain) == ((2, False) if is_taken else (1, True))
+    answers = [heard for _ in range(PUT_OFF_MAX + 1) for _, heard in sent(bench.tell("s2", gossip), Heard)]
+    refusals = [*[(1, True, False)] * PUT_OFF_MAX, (1, False, True)]
+    expected = [(2, False, False)] * len(refusals) if is_taken else refusals
+    assert [(heard.number, heard.early, heard.plain) for heard in answers] == expected
+
+
+def test_a_part_that_is_under_way_is_not_pulled_whole_nor_sent_whole_for_being_early() -> None:
+    bench, more = Bench("s2"), SetLattice({b"more": None})
+    bench.tell("c1", Put(1, "k", SetLattice({b"%d" % number: None for number in range(100)})))
+    bench.tell("s2", Heard(1, bench.told(0, 0)))
+    bench.tell("c1", Put(2, "k", more))
+    [(_, pulled)] = sent(bench.tell("s2", Pull(1, ["k"], has={"k": Entry(0, None, {"node": 1})})), Pulled)
+    assert pulled.heads == ["k"]
+    [(_, again)] = sent(bench.tell("s2", Heard(1, bench.told(0, 0), early=True)), Gossip)
+    assert again.entries[0].lattice == more
+
+
+@pytest.mark.parametrize("replication", [1, 2, 3])
+def test_an_addition_waits_for_no_store_that_can_have_nothing_to_add(replication: int) -> None:
+    bench = Bench("s2", "s3", "s4", replication=replication)
+    key = bench.key(*["node", "s2", "s3"][:replication])
+    pulls = sent(bench.tell("e1", Put(1, key, Max(7), deps={"s2": 5, "s4": 5})), Pull)
+    assert [store for store, _ in pulls] == (["s2"] if replication == 3 else [])
 
 
 def test_a_store_that_has_all_there_is_serves_its_own() -> None:

@@ -12,7 +12,7 @@ from cloudburst_runtime.executor.kept import TIMER as WANTED_TIMER
 from cloudburst_runtime.executor.recalls import TIMER as RECALL_TIMER
 from cloudburst_runtime.executor.releases import RELEASE_AFTER_MS, RELEASES_MAX, Releases
 from cloudburst_runtime.executor.releases import TIMER as RELEASES_TIMER
-from cloudburst_runtime.lattices import LWW, Causal
+from cloudburst_runtime.lattices import LWW, Causal, Max
 from cloudburst_runtime.lattices.causal import Context
 from cloudburst_runtime.lattices.wrap import reveal, siblings
 from cloudburst_runtime.messages import (
@@ -480,6 +480,15 @@ def test_writes_carry_what_their_call_has_seen(cluster):
     assert levels.terms(task, "k", None).deps == {"s3": 5, "s4": 2}
     assert task.floor == {"s3": 5, "s4": 2}
     assert levels.cut == {"s3": 5, "s4": 2}
+
+
+def test_at_sk_only_an_addition_carries_what_was_seen_of_its_key(cluster):
+    levels = cluster.executors["e1"].operations.levels
+    cluster.start("sk")
+    task = cluster.running("e1")
+    levels.see(task, "k", Entry(0, Max(1), {"s3": 5}))
+    assert levels.terms(task, "k", Max(2)).deps == {"s3": 5}
+    assert levels.terms(task, "k", Causal()).deps == {}
 
 
 def test_a_plain_call_carries_nothing_until_it_meets_siblings(cluster):

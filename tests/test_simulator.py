@@ -147,9 +147,8 @@ LEVEL_REGRESSIONS = (
     ("dsc/mixed/ambush", 117),  # who missed a key did not find what a function had written before deleting it
     ("dsc/mixed/ambush", 293),  # the same of a client
     ("lww/piles/ambush", 26),  # a function found a key, and missed it at another store after the next ring
-    ("dsc/piles/ambush", 27),  # a store took an addition to a set without having one that it depended on
-    ("dsc/piles/ambush", 31),  # the same by gossip
-    ("sk/piles/ambush", 8),  # the same without dependencies on other keys
+    ("sk/piles/ambush", 27),  # a set was shown with an addition, and without an earlier one of its session
+    ("dsc/piles/ambush", 62),  # the same, as gossip had overtaken that of another store
 )
 
 

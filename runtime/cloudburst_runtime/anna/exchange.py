@@ -104,6 +104,12 @@ class Exchange:
         since = self._out[store].since(key)
         return since is None or since > seq
 
+    def has_sent_parts(self, store: PeerName, key: str) -> bool:
+        """Whether a store was sent all changes of a key, some as parts that it has not acknowledged yet."""
+        out = self._out[store]
+        first = out.since(key)
+        return first is not None and not out.holds_back(key) and self._deltas.nbytes(key, first) is not None
+
     def is_wanted(self, key: str) -> bool:
         """Whether some store has yet to be told of the key."""
         return any(out.since(key) is not None for out in self._out.values())
@@ -177,8 +183,8 @@ class Exchange:
             if not self.is_wanted(key):
                 self._deltas.drop(key)
         self.promise(store, heard.told)
-        again = out.again(now) if heard.plain else []
-        return had, [self._send(store, batch, True) for batch in again]
+        again = out.again(now) if heard.plain or heard.early else []
+        return had, [self._send(store, batch, heard.plain) for batch in again]
 
     # ------------------------------------------------------------ hearing
 
@@ -186,6 +192,10 @@ class Exchange:
         """Whether this is the next message of a store's stream."""
         incoming = self._into.get(store)
         return incoming is not None and incoming.takes(gossip.told.number)
+
+    def puts_off(self, store: PeerName) -> bool:
+        """That message has come early; whether to ask for it again as it is, and not yet for whole values."""
+        return self._into[store].puts_off()
 
     def take(self, store: PeerName, gossip: Gossip) -> None:
         """The message was merged."""

@@ -22,6 +22,9 @@ from typing import NamedTuple
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.unanswered import BACKOFF_MAX
 
+PUT_OFF_MAX = 3
+"""So often a batch that has overtaken its cause is sent again as it is. Then its values are sent whole: the
+cause may be with a store that is dead, or in a batch that waits for this one."""
 WINDOW = 4
 """Batches under way to one store."""
 
@@ -186,6 +189,10 @@ class Outgoing:
         waiting = self._waiting.get(key)
         return None if waiting is None else waiting.first
 
+    def holds_back(self, key: str) -> bool:
+        """Whether a change of the key has not been sent yet."""
+        return key in self._waiting
+
     def mark(self, seq: int) -> tuple[int, int]:
         """The last batch, and the change up to which all is in batches up to it; ``seq`` is the latest."""
         return self._number, self._marked(seq)
@@ -213,11 +220,18 @@ class Incoming:
     9
     """
 
-    __slots__ = ("informed", "taken")
+    __slots__ = ("_early", "informed", "taken")
 
     def __init__(self) -> None:
         self.taken = 0
         self.informed = 0
+        self._early = (0, 0)  # after which batch the next one has come early, and how often
+
+    def puts_off(self) -> bool:
+        """The next batch has overtaken a cause; whether that may still be expected to come in time."""
+        after, times = self._early
+        self._early = (self.taken, times + 1 if after == self.taken else 1)
+        return self._early[1] <= PUT_OFF_MAX
 
     def takes(self, number: int) -> bool:
         """Whether this batch is the next one."""

@@ -209,6 +209,9 @@ class Partner:
         if self.exchange.takes(peer, message):
             if not all(map(self._is_whole, repeat(peer), repeat(message), message.keys, message.entries)):
                 heard.plain = True
+            elif any(map(self._is_early, repeat(peer), repeat(message), message.keys, message.entries)):
+                heard.early = self.exchange.puts_off(peer)
+                heard.plain = not heard.early
             else:
                 keys, entries = message.keys, message.entries
                 epoch, origins = message.told.epoch, message.origins
@@ -230,11 +233,7 @@ class Partner:
     def _is_whole(self, peer: PeerName, message: Gossip, key: str, entry: Entry) -> bool:
         """Whether a gossiped entry is there, and so is what it goes on from."""
         base = message.bases.get(key)
-        if is_lost(entry.lattice):
-            return False
-        return base is None or (
-            self.deltas.builds_on(key, entry, base, peer) and not self._is_early(peer, message, key, entry)
-        )
+        return not is_lost(entry.lattice) and (base is None or self.deltas.builds_on(key, entry, base, peer))
 
     def _is_early(self, peer: PeerName, message: Gossip, key: str, part: Entry) -> bool:
         """Whether an addition has overtaken one to the same key that it depends on, from a third store.
@@ -242,7 +241,7 @@ class Partner:
         The causal delta-merging condition (Almeida, Shoker, Baquero: "Delta State Replicated Data Types",
         JPDC 2018), but only for what the writer has seen: else most parts would fail it.
         """
-        if not part.deps or not adds_up(part.lattice):
+        if not part.deps or key not in message.bases or not adds_up(part.lattice):
             return False
         mine, theirs = self.replica.records.head(key), message.full[key]
         has = NOTHING if mine is None else mine.version
@@ -272,17 +271,22 @@ class Partner:
         if message.attempt:
             self.fences.set(message.keys[0], message.attempt)
         as_plain = message.plain or peer in self.exchange.afar
-        heads = self._heads(message.has)
+        heads = self._heads(peer, message.has)
         entries = [heads.get(key) or self._entry(key, as_plain) for key in message.keys]
         found = {key: each for key, each in zip(message.keys, entries, strict=True) if each is not None}
         told, origins = self.exchange.told(peer), self.deltas.origins(found)
         doubted = [*self._doubts.among(message.keys)]
         return [Send(peer, Pulled(message.req, entries, told, origins, list(heads), doubted))]
 
-    def _heads(self, theirs: Mapping[str, Entry]) -> dict[str, Entry]:
-        """Our entries without their values, of those keys of which another store has no less."""
-        heads = {key: self.replica.records.head(key) for key in theirs}
-        return {key: head for key, head in heads.items() if head is not None and includes(theirs[key], head)}
+    def _heads(self, peer: PeerName, theirs: Mapping[str, Entry]) -> dict[str, Entry]:
+        """Our entries without their values, of those keys of which another store has no less, or will have
+        when the parts that were sent to it are there. If it has less then, it asks again."""
+        heads = {key: head for key in theirs if (head := self.replica.records.head(key)) is not None}
+        return {
+            key: head
+            for key, head in heads.items()
+            if includes(theirs[key], head) or self.exchange.has_sent_parts(peer, key)
+        }
 
     def _on_question(self, peer: PeerName, message: Compare | Want, now: Millis) -> Effects:
         if message.epoch > self._ring().epoch:

@@ -295,9 +295,15 @@ class StoreCore(Surveyor):
 
     def _floor_of(self, message: Request) -> Vector:
         """The changes that its keys must include before a request is served."""
-        if type(message) is Put:
-            return message.deps if adds_up(message.lattice) else {}
-        return message.floor if type(message) is Get else {}
+        if type(message) is not Put:
+            return message.floor if type(message) is Get else {}
+        if not message.deps or not adds_up(message.lattice):
+            return {}
+        owners = self._ring()
+        if not owners.is_settled:
+            return message.deps
+        keepers = owners.of(message.key)  # whatever a writer has seen, two of them have
+        return {name: message.deps.get(name, 0) for name in keepers} if len(keepers) > 2 else {}
 
     def _lacking(self, keys: Iterable[str], floor: Vector) -> dict[PeerName, list[str]]:
         """Whom to ask about which of the keys before they may be served."""

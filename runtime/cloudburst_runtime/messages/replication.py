@@ -128,6 +128,7 @@ class Heard(Wire, tag=123):
 
     ``keys`` are in a newer generation here than the one in which they came. ``plain``: an entry's shared
     memory was lost, or it goes on from what is not here; send it again whole, with the values themselves.
+    ``early``: an entry depends on what is yet to come from a third store; send it again as it is.
     """
 
     number: int
@@ -136,6 +137,7 @@ class Heard(Wire, tag=123):
     entries: list[Entry] = []
     plain: bool = False
     origins: dict[str, tuple[Micros, PeerName]] = {}
+    early: bool = False
 
 
 class Pull(Wire, tag=124):

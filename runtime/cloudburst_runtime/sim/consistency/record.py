@@ -9,10 +9,10 @@ two: its steps come after all that its client had finished, and, if the call end
 its client began afterwards. What did not surely happen (``fail``, ``info``, no end) comes before nothing.
 Nor does a racing step, unless one that the call cannot end without has come after it.
 
-Only keys that hold plain unique values, or sets of them (`piles`), are judged.
- What a call gives for its output key is the last write of
-its last step, and is over when the call is. A deletion is a write of `GONE`, which whoever misses the key
-afterwards has read; if it is not the only one of its key, nobody can tell which, and the key is not judged.
+Only keys that hold plain unique values, or sets of them (`piles`), are judged. What a call gives for its
+output key is the last write of its last step, and is over when the call is. A deletion is a write of `GONE`,
+which whoever misses the key afterwards has read; if it is not the only one of its key, nobody can tell which,
+and the key is not judged.
 """
 
 from __future__ import annotations
