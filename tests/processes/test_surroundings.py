@@ -5,6 +5,7 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -118,6 +119,21 @@ def test_an_executor_may_stay_where_it_may_not_go(tmp_path, monkeypatch):
     Whereabouts().enter(Context(os.getcwd()))
     with pytest.raises(PermissionError, match="is closed to this executor"):
         Whereabouts().enter(Context(str(tmp_path)))
+
+
+def test_only_variables_that_differ_are_set_unless_user_code_has_changed_some(monkeypatch):
+    for name in ("COMMON", "LATER"):
+        monkeypatch.setenv(name, "before")
+    first, second = Context(environ={"COMMON": "1"}), Context(environ={"COMMON": "1", "LATER": "2"})
+    where = Whereabouts()
+    where.enter(first)
+    monkeypatch.setattr(os, "putenv", putenv := Mock(wraps=os.putenv))
+    for context in (second, first, second):
+        where.enter(context)
+    assert [call.args for call in putenv.call_args_list] == [(b"LATER", b"2")] * 2
+    os.environ["COMMON"] = "by user code"
+    where.enter(first)
+    assert (os.environ["COMMON"], "LATER" in os.environ) == ("1", False)
 
 
 @pytest.mark.usefixtures("alone")

@@ -18,7 +18,7 @@ import os
 import posix
 import sys
 import time
-from collections.abc import Callable, Iterator, Set
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from cloudburst_runtime.config import THREAD_VARIABLES
@@ -27,6 +27,7 @@ from cloudburst_runtime.sources import import_path
 from cloudburst_runtime.texts import is_text
 
 CONTEXTS_MAX = 8
+STEPS_MAX = CONTEXTS_MAX**2
 OWN_ENVIRONMENT = dict(os.environ)
 """What the runtime was started with; the environments of clients are laid over it."""
 UNTOLD_PATH = [entry for entry in import_path() if not is_text(entry)]
@@ -56,8 +57,11 @@ class Whereabouts:
         self.strayed = self.hears = False
         self._contexts: list[Context] = []
         self._directory = ""
-        self._lent: Set[str] = frozenset()
+        self._lent: dict[str, str] = {}
         """The variables that the last client to have some has given."""
+        self._laid: dict[bytes, bytes] = {}
+        """The whole environment as it was then."""
+        self._steps: dict[tuple[int, int], _Step] = {}
         self._suspended: list[tuple[list[str], dict[str, str]] | None] = []
         """For each call that is put `aside`, its path and environment, once another's are laid over them."""
 
@@ -109,19 +113,31 @@ class Whereabouts:
             self._on_path(before)
 
     def _lay_over(self, environ: dict[str, str]) -> None:
-        """Set a client's variables; those that only the one before had are as the runtime was started."""
-        environ = {name: value for name, value in environ.items() if name not in THREAD_VARIABLES}
-        zone = os.environ.get("TZ")
-        for name in self._lent - environ.keys():
+        """Set a client's variables; those that only the one before had are as the runtime was started.
+
+        Two functions of one notebook mostly differ in a few, which a library has set between their
+        definitions. To set all would take longer than a call.
+        """
+        step, zone = self._step_to(environ), os.environ.get("TZ")
+        is_as_laid = bool(self._laid) and self._laid == _environment()
+        for name in step.gone:
             if name in OWN_ENVIRONMENT:
                 os.environ[name] = OWN_ENVIRONMENT[name]
             else:
                 os.environ.pop(name, None)
-        for name, value in environ.items():  # `update` asks all classes of mappings: their pages are copied
-            os.environ[name] = value
-        self._lent = environ.keys()
+        for name in step.differing if is_as_laid else step.names:
+            os.environ[name] = environ[name]  # `update` asks all classes of mappings: their pages are copied
+        self._lent, self._laid = environ, _environment().copy()
         if os.environ.get("TZ") != zone:
             time.tzset()
+
+    def _step_to(self, environ: dict[str, str]) -> _Step:
+        pair = id(self._lent), id(environ)
+        if pair not in self._steps:
+            if len(self._steps) >= STEPS_MAX:
+                self._steps.clear()
+            self._steps[pair] = _Step(self._lent, environ)
+        return self._steps[pair]
 
     def hear_of_moves(self) -> None:
         """Have `os` say when user code goes to another directory: between the calls of a row, or of a DAG
@@ -150,6 +166,16 @@ class Whereabouts:
             self.hears &= heard
 
 
+class _Step:
+    """From one client's variables to another's. It keeps both, so that no others get their identities."""
+
+    def __init__(self, before: dict[str, str], after: dict[str, str]) -> None:
+        self.ends = before, after
+        self.gone = [name for name in before if name not in after and name not in THREAD_VARIABLES]
+        self.names = [name for name in after if name not in THREAD_VARIABLES]
+        self.differing = [name for name in self.names if before.get(name) != after[name]]
+
+
 class _Telling:
     """Stands for a function of `os` that moves. Like that, it becomes no method, and is pickled by name."""
 
@@ -169,6 +195,11 @@ class _Telling:
 
     def __reduce__(self) -> str:
         return self._move.__name__
+
+
+def _environment() -> dict[bytes, bytes]:
+    """What `os.environ` has, without decoding it; nothing if somebody has replaced that."""
+    return getattr(os.environ, "_data", {})
 
 
 def _go_to(cwd: str) -> None:
