@@ -79,6 +79,25 @@ def test_what_a_function_imports_itself_is_as_the_file_says(told: Told, edited: 
     ) == ["1", "2", "3"]
 
 
+def test_an_edit_has_no_module_parsed_that_does_not_name_what_is_outdated(told: Told) -> None:
+    assert told(
+        """
+        for name, text in ("low", "N = 1"), ("high", "from low import N"), ("apart", "import os"):
+            write(name, text)
+        def watch():
+            import apart, ast, high
+            parse, ast.parsed = ast.parse, []
+            ast.parse = lambda text, *more: ast.parsed.append(text) or parse(text, *more)
+        def parsed():
+            import ast
+            return b"from low import N" in ast.parsed, b"import os" in ast.parsed
+        run(watch)
+        write("low", "N = 22")
+        print(*run(parsed))
+        """
+    ) == ["True", "False"]
+
+
 def test_it_keeps_its_state_until_an_edit_and_others_beyond_that(told: Told) -> None:
     assert told(
         """

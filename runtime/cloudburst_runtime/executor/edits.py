@@ -110,15 +110,16 @@ class Edits:
 
     def _outdated_by(self, edited: Iterable[str]) -> set[str]:
         """The packages of these modules, and those that import them, also by way of others."""
-        uses = [
-            (self._package_of(name), self._package_of(used))
-            for name, (spec, _) in list(self._noted.items())
-            for used in _imports_of(spec)
-        ]
-        outdated = set(map(self._package_of, edited))
-        while more := {user for user, used in uses if used in outdated} - outdated:
+        modules = [(self._package_of(name), spec) for name, (spec, _) in list(self._noted.items())]
+        outdated: set[str] = set()
+        more = set(map(self._package_of, edited))
+        while more:
             outdated |= more
+            more = {user for user, spec in modules if user not in outdated and self._uses(spec, more)}
         return outdated
+
+    def _uses(self, spec: ModuleSpec, packages: set[str]) -> bool:
+        return any(self._package_of(used) in packages for used in _imports_of(spec, packages))
 
     def _forget(self, package: str) -> None:
         if self._is_being_imported(package):
@@ -174,17 +175,21 @@ def _file_of(name: str, *path: str) -> str | None:
     return getattr(PathFinder.find_spec(last, places), "origin", None)
 
 
-def _imports_of(spec: ModuleSpec) -> Iterator[str]:
-    """The modules that one has, and all that its statements import."""
+def _imports_of(spec: ModuleSpec, packages: set[str]) -> Iterator[str]:
+    """The modules that one has, and what its statements import, if that may be of these other packages."""
     yield from (part.__name__ for part in list(_variables(spec.name).values()) if type(part) is ModuleType)
     with contextlib.suppress(OSError, SyntaxError, ValueError), open(str(spec.origin), "rb") as file:
-        for node in ast.walk(ast.parse(file.read())):
+        source = file.read()
+        names = [package.rpartition(".")[2] for package in packages]
+        if all(name.isascii() and name.encode() not in source for name in names):
+            return  # to parse it takes a hundred times as long
+        for node in ast.walk(ast.parse(source)):
             if isinstance(node, ast.Import):
                 yield from (alias.name for alias in node.names)
             elif isinstance(node, ast.ImportFrom):
                 with contextlib.suppress(ImportError):  # it is in no package
-                    source = importlib.util.resolve_name("." * node.level + (node.module or ""), spec.parent)
-                    yield from (f"{source}.{alias.name}" for alias in node.names)
+                    module = importlib.util.resolve_name("." * node.level + (node.module or ""), spec.parent)
+                    yield from (f"{module}.{alias.name}" for alias in node.names)
 
 
 def _stamp(spec: ModuleSpec) -> Stamp:
