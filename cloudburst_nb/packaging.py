@@ -55,6 +55,7 @@ from .repeating import generators_among
 
 CAPTURED_LARGE_BYTES = 1_000_000
 """A captured variable of more bytes than this is reported."""
+INTO_THE_STORE = "put it in the store, "
 
 RETRIES_MAX = 1_000_000
 
@@ -206,7 +207,9 @@ def pack(
     payload, libraries = _payload(raw, arguments, found, label)
     captured = [_measured(variable) for variable in found.variables]
     if len(payload) > CAPTURED_LARGE_BYTES:
-        _report_large(label, name, raw, captured)
+        modules = {each.name for each in found.variables if isinstance(each.value, types.ModuleType)}
+        _report_large(label, name, raw, [each for each in captured if each.name not in modules])
+        _report_modules(label, [each for each in captured if each.name in modules])
         if bound:
             _report_bound(label, bound)
     _report_generators(label, raw, [*found.variables, *(Variable(name, "", bound[name]) for name in bound)])
@@ -417,18 +420,25 @@ def _report_large(label: str, name: str, raw: Any, captured: list[Captured]) -> 
             if kind in ("numpy.ndarray", "numpy.memmap")
             else f"cb.ref({key!r}, copy=False)"
         )
-        advice = f"cb.put({key!r}, {key}), and pass {ref}"
+        advice = f"{INTO_THE_STORE}cb.put({key!r}, {key}), and pass {ref}"
         if kind == "numpy.memmap":
             advice += "; or open its file inside the function, which reads only what is used"
         _warn_if_large(what, kind, nbytes, advice)
+
+
+def _report_modules(label: str, modules: list[Captured]) -> None:
+    """One beside the notebook goes along whole. The store is no place for it."""
+    for each in modules:
+        advice = "import it inside the function, or import from it only what the function uses"
+        _warn_if_large(f"{label} captures `{each.name}`", each.type, each.nbytes, advice)
 
 
 def _report_object(label: str, name: str, raw: Any, nbytes: int) -> None:
     is_method = isinstance(raw, types.MethodType | types.BuiltinMethodType)
     model, method = (raw.__self__, "." + getattr(raw, "__name__", name)) if is_method else (raw, "")
     advice = (
-        f"cb.put({name!r}, model), and pass cb.ref({name!r}, copy=False) to a cloud function such as "
-        f"def apply(model, x): return model{method}(x)"
+        f"{INTO_THE_STORE}cb.put({name!r}, model), and pass cb.ref({name!r}, copy=False) to a cloud function "
+        f"such as def apply(model, x): return model{method}(x)"
     )
     _warn_if_large(f"{label} carries an object, say `model`", type_name(model), nbytes, advice)
 
@@ -438,15 +448,16 @@ def _report_bound(label: str, bound: dict[str, Any]) -> None:
     sizes = {name: size_of(value) for name, value in bound.items()}
     name = max(sizes, key=sizes.__getitem__)
     kind = type_name(bound[name]) + (", and more" if len(bound) > 1 else "")
-    advice = f"cb.put({name!r}, {name}), and have __init__ read it instead, with cb.get({name!r})"
+    advice = (
+        f"{INTO_THE_STORE}cb.put({name!r}, {name}), and have __init__ read it instead, with cb.get({name!r})"
+    )
     _warn_if_large(f"{label} is bound with `{name}`", kind, sum(sizes.values()), advice)
 
 
 def _warn_if_large(what: str, kind: str, nbytes: int, advice: str) -> None:
     if nbytes > CAPTURED_LARGE_BYTES:
         text = (
-            f"{what}, of type {kind}, {nbytes / 1e6:.1f} MB, which travels with every registration: "
-            f"put it in the store, {advice}"
+            f"{what}, of type {kind}, {nbytes / 1e6:.1f} MB, which travels with every registration: {advice}"
         )
         warnings.warn(text, CapturedLargeValue, stacklevel=frames_of_ours())
 

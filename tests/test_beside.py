@@ -19,7 +19,7 @@ import psutil
 import pytest
 
 from cloudburst_nb import beside
-from cloudburst_nb.packaging import pack
+from cloudburst_nb.packaging import CapturedLargeValue, pack
 from cloudburst_runtime import guards, values
 from cloudburst_runtime.sources import Sources
 from tests.packing import RUNTIME, cell, elsewhere, forget_modules, refused
@@ -60,6 +60,14 @@ def test_a_module_beside_the_notebook_travels_by_value(project: Any, tmp_path_fa
     assert [module.__name__ for module in beside.beside_modules()] == ["helpers"]
     box = values.encode(names["helpers"].Box())
     assert elsewhere(box.data, "type(f).__name__", away) == "Box"
+
+
+def test_a_large_one_is_reported_with_advice_that_fits_a_module(project: Any) -> None:
+    project(helpers="TABLE = bytes(2_000_000)\ndef scale(x): return 2 * x\n")
+    with pytest.warns(CapturedLargeValue, match="`helpers`.*: import it inside the function") as caught:
+        pack(cell("import helpers\ndef f(x): return helpers.scale(x)")["f"])
+    assert len(caught) == 1
+    pack(cell("from helpers import scale\ndef f(x): return scale(x)")["f"])
 
 
 def test_it_does_so_also_when_the_kernel_has_gone_to_another_directory(
