@@ -110,16 +110,16 @@ class Edits:
 
     def _outdated_by(self, edited: Iterable[str]) -> set[str]:
         """The packages of these modules, and those that import them, also by way of others."""
-        modules = [(self._package_of(name), spec) for name, (spec, _) in list(self._noted.items())]
+        modules = [(self._package_of(name), _Imports(spec)) for name, (spec, _) in list(self._noted.items())]
         outdated: set[str] = set()
         more = set(map(self._package_of, edited))
         while more:
             outdated |= more
-            more = {user for user, spec in modules if user not in outdated and self._uses(spec, more)}
+            more = {user for user, imports in modules if user not in outdated and self._uses(imports, more)}
         return outdated
 
-    def _uses(self, spec: ModuleSpec, packages: set[str]) -> bool:
-        return any(self._package_of(used) in packages for used in _imports_of(spec, packages))
+    def _uses(self, imports: _Imports, packages: set[str]) -> bool:
+        return any(self._package_of(used) in packages for used in imports.perhaps_of(packages))
 
     def _forget(self, package: str) -> None:
         if self._is_being_imported(package):
@@ -175,20 +175,40 @@ def _file_of(name: str, *path: str) -> str | None:
     return getattr(PathFinder.find_spec(last, places), "origin", None)
 
 
-def _imports_of(spec: ModuleSpec, packages: set[str]) -> Iterator[str]:
-    """The modules that one has, and what its statements import, if that may be of these other packages."""
-    yield from (part.__name__ for part in list(_variables(spec.name).values()) if type(part) is ModuleType)
-    with contextlib.suppress(OSError, SyntaxError, ValueError), open(str(spec.origin), "rb") as file:
-        source = file.read()
-        names = [package.rpartition(".")[2] for package in packages]
-        if all(name.isascii() and name.encode() not in source for name in names):
-            return  # to parse it takes a hundred times as long
+class _Imports:
+    """What a module has of others, and what its statements import; its file is parsed once at most."""
+
+    def __init__(self, spec: ModuleSpec) -> None:
+        self._spec = spec
+        self._had = [
+            part.__name__ for part in list(_variables(spec.name).values()) if type(part) is ModuleType
+        ]
+
+    def perhaps_of(self, packages: set[str]) -> list[str]:
+        """All that are of these other packages, and more. To parse takes far longer than to search."""
+        names = (package.rpartition(".")[2] for package in packages)
+        is_named = any(not name.isascii() or name.encode() in self._source for name in names)
+        return [*self._had, *self._stated] if is_named else self._had
+
+    @functools.cached_property
+    def _source(self) -> bytes:
+        with contextlib.suppress(OSError), open(str(self._spec.origin), "rb") as file:
+            return file.read()
+        return b""
+
+    @functools.cached_property
+    def _stated(self) -> list[str]:
+        return list(_imported_by(self._source, self._spec.parent))
+
+
+def _imported_by(source: bytes, parent: str | None) -> Iterator[str]:
+    with contextlib.suppress(SyntaxError, ValueError):
         for node in ast.walk(ast.parse(source)):
             if isinstance(node, ast.Import):
                 yield from (alias.name for alias in node.names)
             elif isinstance(node, ast.ImportFrom):
                 with contextlib.suppress(ImportError):  # it is in no package
-                    module = importlib.util.resolve_name("." * node.level + (node.module or ""), spec.parent)
+                    module = importlib.util.resolve_name("." * node.level + (node.module or ""), parent)
                     yield from (f"{module}.{alias.name}" for alias in node.names)
 
 
