@@ -116,7 +116,8 @@ class Whereabouts:
         """Set a client's variables; those that only the one before had are as the runtime was started.
 
         Two functions of one notebook mostly differ in a few, which a library has set between their
-        definitions. To set all would take longer than a call.
+        definitions. To set all would take longer than a call. So what was set past `os.environ`, by C code
+        or `os.putenv`, stays.
         """
         step, zone = self._step_to(environ), os.environ.get("TZ")
         is_as_laid = bool(self._laid) and self._laid == _environment()
