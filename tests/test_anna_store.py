@@ -19,7 +19,7 @@ from cloudburst_runtime.anna.sources import Sources
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.transactions import record_key
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import PeerLost, Received, Send, SetTimer, Timer
+from cloudburst_runtime.effects import Load, PeerLost, Received, Send, SetTimer, Timer
 from cloudburst_runtime.lattices import LWW, Counter, Max, Mixed, SetLattice
 from cloudburst_runtime.messages import (
     OVERTAKEN,
@@ -231,7 +231,7 @@ def test_a_gossiped_addition_that_has_overtaken_its_cause_is_asked_for_again(dep
 
 def test_a_part_that_is_under_way_is_not_pulled_whole_nor_sent_whole_for_being_early() -> None:
     bench, more = Bench("s2"), SetLattice({b"more": None})
-    bench.tell("c1", Put(1, "k", SetLattice({b"%d" % number: None for number in range(100)})))
+    bench.tell("c1", Put(1, "k", SetLattice({bytes(2_000_000): None})))
     bench.tell("s2", Heard(1, bench.told(0, 0)))
     bench.tell("c1", Put(2, "k", more))
     [(_, pulled)] = sent(bench.tell("s2", Pull(1, ["k"], has={"k": Entry(0, None, {"node": 1})})), Pulled)
@@ -240,12 +240,34 @@ def test_a_part_that_is_under_way_is_not_pulled_whole_nor_sent_whole_for_being_e
     assert again.entries[0].lattice == more
 
 
-@pytest.mark.parametrize("replication", [1, 2, 3])
-def test_an_addition_waits_for_no_store_that_can_have_nothing_to_add(replication: int) -> None:
-    bench = Bench("s2", "s3", "s4", replication=replication)
-    key = bench.key(*["node", "s2", "s3"][:replication])
-    pulls = sent(bench.tell("e1", Put(1, key, Max(7), deps={"s2": 5, "s4": 5})), Pull)
-    assert [store for store, _ in pulls] == (["s2"] if replication == 3 else [])
+def test_an_addition_waits_for_a_store_that_may_keep_its_key_by_a_ring_that_is_not_known_yet() -> None:
+    bench = Bench("s2", "s3")
+    pulls = sent(bench.tell("e1", Put(1, bench.key("node", "s2"), Max(7), deps={"s3": 5})), Pull)
+    assert [store for store, _ in pulls] == ["s3"]
+
+
+def with_values_behind_a_part(nbytes: int, config: Config = CONFIG) -> Bench:
+    """An addition to "k" is under way to s2, and three values of so many bytes."""
+    bench = Bench()
+    bench.store = StoreCore(config, ReplicaCore(config))
+    bench.ring(["node", "s2"])
+    bench.tell("c1", Put(1, "k", SetLattice({b"%d" % number: None for number in range(100)})))
+    bench.tell("s2", Heard(1, bench.told(0, 0)))
+    bench.tell("c1", Put(2, "k", SetLattice({b"more": None})))
+    for req in (3, 4, 5):
+        bench.tell("c1", Put(req, f"large{req}", SetLattice({bytes(nbytes): None})))
+    return bench
+
+
+def test_much_is_not_sent_again_on_trial() -> None:
+    bench = with_values_behind_a_part(500_000)
+    [(_, first), *_] = sent(bench.tell("s2", Heard(1, bench.told(0, 0), early=True)), Gossip)
+    assert (first.keys, first.bases) == (["k"], {})
+
+
+def test_what_has_left_memory_is_loaded_before_it_is_sent_again_for_being_early() -> None:
+    bench = with_values_behind_a_part(200_000, Config(memory_bytes_max=300_000))
+    assert [type(effect) for effect in bench.tell("s2", Heard(1, bench.told(0, 0), early=True))] == [Load]
 
 
 def test_a_store_that_has_all_there_is_serves_its_own() -> None:

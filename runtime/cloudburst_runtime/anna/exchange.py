@@ -183,8 +183,10 @@ class Exchange:
             if not self.is_wanted(key):
                 self._deltas.drop(key)
         self.promise(store, heard.told)
+        if heard.early and (light := out.if_light()) is not None:
+            return had, [self._send(store, batch, False) for batch in light]
         again = out.again(now) if heard.plain or heard.early else []
-        return had, [self._send(store, batch, heard.plain) for batch in again]
+        return had, [self._send(store, batch, True) for batch in again]
 
     # ------------------------------------------------------------ hearing
 

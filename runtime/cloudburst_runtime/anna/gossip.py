@@ -43,13 +43,15 @@ for a part of it; and one that lies in shared memory may be on disk by its turn,
 class Batch(NamedTuple):
     """Keys whose entries are sent together, with the first change of each that was not sent before.
 
-    The sender's changes up to ``seq`` are in batches so far. Their values have ``nbytes``.
+    The sender's changes up to ``seq`` are in batches so far. Their values have ``nbytes``, of which about
+    ``sent`` travel.
     """
 
     number: int
     keys: dict[str, int]
     seq: int
     nbytes: int
+    sent: int
 
 
 class _Waiting(NamedTuple):
@@ -71,7 +73,7 @@ class Outgoing:
     >>> out = Outgoing(resend_ms=1000.0)
     >>> out.change("k", nbytes=10, seq=7)
     >>> out.next_batch(seq=7, now=0.0)
-    Batch(number=1, keys={'k': 7}, seq=7, nbytes=10)
+    Batch(number=1, keys={'k': 7}, seq=7, nbytes=10, sent=10)
     >>> out.since("k"), len(out.overdue(now=1000.0))
     (7, 1)
     >>> out.acknowledge(1, now=1000.0)
@@ -134,10 +136,11 @@ class Outgoing:
         if not self._waiting or len(self._under_way) >= WINDOW or self._under_way_bytes >= WINDOW_BYTES_MAX:
             return None
         keys, nbytes = next(self._lots())
+        sent = 0
         for key in keys:
-            del self._waiting[key]
+            sent += self._waiting.pop(key).nbytes
         self._number += 1
-        batch = Batch(self._number, keys, self._marked(seq), nbytes)
+        batch = Batch(self._number, keys, self._marked(seq), nbytes, sent)
         self._under_way.append(batch)
         self._under_way_bytes += nbytes
         if self.due is None:
@@ -174,6 +177,11 @@ class Outgoing:
         self._interval = min(2 * self._interval, BACKOFF_MAX * self._resend_ms)
         self.due = now + self._interval if self._under_way else None
         return list(self._under_way)
+
+    def if_light(self) -> list[Batch] | None:
+        """All that is under way, if that is so little that it may be sent several times on trial."""
+        sent = sum(batch.sent for batch in self._under_way)
+        return list(self._under_way) if sent <= BATCH_BYTES_MAX else None
 
     def hasten(self, now: Millis) -> None:
         """What is under way is overdue, and the other store is not to blame: `again` will not wait longer."""

@@ -331,7 +331,7 @@ class Partner:
             keys = self.pulls.keys(message.req)
         elif isinstance(message, Want):
             return self._loads_of_past(event)
-        if isinstance(message, Heard) and message.plain:  # what is under way is sent again
+        if isinstance(message, Heard) and (message.plain or message.early):  # what is under way goes again
             keys = [*keys, *self.exchange.sent_keys(event.peer)]
         places = self.replica.keeper.cold(keys)
         return [Load(places, event)] if places else []

@@ -294,16 +294,13 @@ class StoreCore(Surveyor):
         return self._serve(peer, message, now)
 
     def _floor_of(self, message: Request) -> Vector:
-        """The changes that its keys must include before a request is served."""
-        if type(message) is not Put:
-            return message.floor if type(message) is Get else {}
-        if not message.deps or not adds_up(message.lattice):
-            return {}
-        owners = self._ring()
-        if not owners.is_settled:
-            return message.deps
-        keepers = owners.of(message.key)  # whatever a writer has seen, two of them have
-        return {name: message.deps.get(name, 0) for name in keepers} if len(keepers) > 2 else {}
+        """The changes that its keys must include before a request is served.
+
+        Also those of stores that do not keep them: by a ring that is not known here yet, they may.
+        """
+        if type(message) is Put:
+            return message.deps if adds_up(message.lattice) else {}
+        return message.floor if type(message) is Get else {}
 
     def _lacking(self, keys: Iterable[str], floor: Vector) -> dict[PeerName, list[str]]:
         """Whom to ask about which of the keys before they may be served."""

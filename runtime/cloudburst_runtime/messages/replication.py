@@ -128,7 +128,8 @@ class Heard(Wire, tag=123):
 
     ``keys`` are in a newer generation here than the one in which they came. ``plain``: an entry's shared
     memory was lost, or it goes on from what is not here; send it again whole, with the values themselves.
-    ``early``: an entry depends on what is yet to come from a third store; send it again as it is.
+    ``early``: an entry depends on what is yet to come from a third store; send it again as it is,
+    unless much would have to follow it each time.
     """
 
     number: int
