@@ -477,7 +477,7 @@ def test_writes_carry_what_their_call_has_seen(cluster):
     cluster.start("dsc")
     task = cluster.running("e1")
     levels.see(task, "other", Entry(0, None, {"s3": 5}, {"s4": 2}))
-    assert levels.terms(task, "k", None).deps == {"s3": 5, "s4": 2}
+    assert levels.terms(task, "k", Causal()).deps == {"s3": 5, "s4": 2}
     assert task.floor == {"s3": 5, "s4": 2}
     assert levels.cut == {"s3": 5, "s4": 2}
 

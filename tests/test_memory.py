@@ -132,7 +132,7 @@ def test_an_executor_at_rest_looks_for_garbage_only_when_it_has_grown(monkeypatc
 
 @pytest.mark.parametrize(
     ("is_limited", "is_enabled", "expected"),
-    [(False, True, [4, "rest"]), (True, True, [1, 2, 3, 4, 5]), (True, False, [])],
+    [(False, True, [4, "rest"]), (True, True, [1, 2, 3, 4, 5]), (False, False, []), (True, False, [])],
 )
 def test_garbage_that_holds_shared_memory_waits_for_a_rest_unless_that_is_much_or_scarce(
     monkeypatch, is_limited, is_enabled, expected
