@@ -119,11 +119,11 @@ class Requests:
             return self._answered(self.store.read(op, in_turn.wanted if in_turn else keys, floor, now), now)
         key = given[0]
         self._asked[op] = _Asked(session, [key], kind)
-        if kind == "write":
-            _, lattice, *waits = given
-            sync, terms = waits[0] if waits else None, session.terms(key, floor, self.sights.of(key), lattice)
+        lattice = given[1] if kind == "write" else None
+        terms = session.terms(key, floor, self.sights.of(key), lattice)
+        if lattice is not None:
+            sync = given[2] if len(given) > 2 else None
             return self._answered(self.store.write(op, key, lattice, now, sync, terms), now)
-        terms = session.terms(key, floor, self.sights.of(key))
         return self._answered(self.store.delete(op, key, now, terms), now)
 
     def write(

@@ -177,7 +177,7 @@ class ClientSession:
     def terms(self, key: str, floor: Vector, known: Vector, lattice: AnyLattice | None = None) -> Terms:
         """What a write comes with, by a client that has seen all changes up to ``floor``.
 
-        Of this key it may have ``known`` those up to there.
+        Of this key it may have ``known`` those up to there. Without a lattice it is a deletion.
         """
         deps = floor if sessions.depends(self.level, lattice) else {}
         return sessions.terms(self._known(key) if self._around else self._seen.session, key, deps, known)
