@@ -294,6 +294,8 @@ class Files:
         """The log of a record that is still being written; if it begins as ``known`` says, only the rest."""
         data = self._read(LOG)
         start = known.log_bytes if known and digest_of(data[: known.log_bytes]) == known.log_digest else 0
+        if known and 0 < start == len(data):
+            return SoFar([], True, known)
         try:
             entries, good = entries_of(data, start), len(data)
         except Damaged as damage:
