@@ -12,8 +12,10 @@ from hypothesis import strategies as st
 
 from cloudburst_runtime.anna import deltas
 from cloudburst_runtime.anna.deltas import PARTS_MAX, Deltas
+from cloudburst_runtime.anna.gossip import PUT_OFF_MAX
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Load, Received
 from cloudburst_runtime.lattices import AnyLattice, Causal, Max, SetLattice, lub
@@ -25,12 +27,14 @@ from cloudburst_runtime.messages import (
     GetReply,
     Gossip,
     Heard,
+    Pull,
+    Pulled,
     Put,
     PutReply,
     Resync,
     Update,
 )
-from tests.test_anna_store import Bench, sent
+from tests.test_anna_store import CONFIG, Bench, sent
 from tests.test_causal import write
 from tests.test_lattices import STRATEGIES
 
@@ -235,3 +239,60 @@ def test_where_siblings_are_too_many_a_cache_is_told_of_the_new_one_and_of_that_
     assert exact(lub(reply.entries[0].lattice, update.entry.lattice)) == exact(entry.lattice)
     assert isinstance(entry.lattice, Causal)
     assert [one.number for one in entry.lattice.siblings] == list(range(2, siblings_max + 2))
+
+
+# ---------------------------------------------------------------- parts that overtake their causes
+
+
+@pytest.mark.parametrize(
+    ("deps", "full", "is_taken"),
+    [
+        ({"s3": 9}, {"s3": 9}, False),
+        ({}, {"s3": 9}, True),  # its writer had not seen that
+        ({"s3": 9}, {}, True),  # that change was of another key
+    ],
+)
+def test_a_gossiped_addition_that_has_overtaken_its_cause_is_asked_for_again(deps, full, is_taken) -> None:
+    bench = Bench("s2", "s3", replication=3)
+    bench.tell("s2", Gossip(bench.told(1, 1), ["k"], [Entry(0, SetLattice({b"a": None}), {"s2": 1})]))
+    part = Entry(0, SetLattice({b"c": None}), {"s2": 2}, deps)
+    gossip = Gossip(bench.told(2, 2), ["k"], [part], {"k": 1}, full={"k": {"s2": 2, **full}})
+    answers = [heard for _ in range(PUT_OFF_MAX + 1) for _, heard in sent(bench.tell("s2", gossip), Heard)]
+    refusals = [*[(1, True, False)] * PUT_OFF_MAX, (1, False, True)]
+    expected = [(2, False, False)] * len(refusals) if is_taken else refusals
+    assert [(heard.number, heard.early, heard.plain) for heard in answers] == expected
+
+
+def test_a_part_that_is_under_way_is_not_pulled_whole_nor_sent_whole_for_being_early() -> None:
+    bench, more = Bench("s2"), SetLattice({b"more": None})
+    bench.tell("c1", Put(1, "k", SetLattice({bytes(2_000_000): None})))
+    bench.tell("s2", Heard(1, bench.told(0, 0)))
+    bench.tell("c1", Put(2, "k", more))
+    [(_, pulled)] = sent(bench.tell("s2", Pull(1, ["k"], has={"k": Entry(0, None, {"node": 1})})), Pulled)
+    assert pulled.heads == ["k"]
+    [(_, again)] = sent(bench.tell("s2", Heard(1, bench.told(0, 0), early=True)), Gossip)
+    assert again.entries[0].lattice == more
+
+
+def with_values_behind_a_part(nbytes: int, config: Config = CONFIG) -> Bench:
+    """An addition to "k" is under way to s2, and three values of so many bytes."""
+    bench = Bench()
+    bench.store = StoreCore(config, ReplicaCore(config))
+    bench.ring(["node", "s2"])
+    bench.tell("c1", Put(1, "k", SetLattice({b"%d" % number: None for number in range(100)})))
+    bench.tell("s2", Heard(1, bench.told(0, 0)))
+    bench.tell("c1", Put(2, "k", SetLattice({b"more": None})))
+    for req in (3, 4, 5):
+        bench.tell("c1", Put(req, f"large{req}", SetLattice({bytes(nbytes): None})))
+    return bench
+
+
+def test_much_is_not_sent_again_on_trial() -> None:
+    bench = with_values_behind_a_part(500_000)
+    [(_, first), *_] = sent(bench.tell("s2", Heard(1, bench.told(0, 0), early=True)), Gossip)
+    assert (first.keys, first.bases) == (["k"], {})
+
+
+def test_what_has_left_memory_is_loaded_before_it_is_sent_again_for_being_early() -> None:
+    bench = with_values_behind_a_part(200_000, Config(memory_bytes_max=300_000))
+    assert [type(effect) for effect in bench.tell("s2", Heard(1, bench.told(0, 0), early=True))] == [Load]
