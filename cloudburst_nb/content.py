@@ -18,7 +18,7 @@ A content is a tree of None, bool, int, float, str and tagged lists, which msgpa
 ``["name", qualified name]``       a class, module or function that is imported
 ``["code", name, digest, […]]``    a function that is not: its code, its defaults, its closure
 ``["int", hex]`` ``["float", nan]`` ``["text", data]``  what msgpack has no form for
-``["cycle", depth]``               the container so many levels above
+``["graph", root, entries]``       a whole value with a cycle, or too deep or vast as a tree: `entwined`
 ``["opaque", type]``               nothing is known but its type
 =================================  ====================================================================
 """
@@ -31,30 +31,30 @@ import math
 import types
 from collections.abc import Callable, Sequence
 from hashlib import blake2b
-from itertools import chain
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import msgspec
 
 from cloudburst_nb import figures
 from cloudburst_nb.capturing import by_reference
+from cloudburst_nb.entwined import Part, TooLarge, graph_of
+from cloudburst_nb.entwined import Tree as Tree
 from cloudburst_runtime import tensors
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.lattices.layers import encodable
 from cloudburst_runtime.texts import sendable
+from cloudburst_runtime.uncollected import uncollected
 from cloudburst_runtime.values import type_name
 
 BLOB_BYTES_MIN = 1024
 """Data of this size and more stands beside the tree, by its digest."""
 LONG_ITEMS_MIN = 32
+"""What has so many items, or parts in all, is not looked into again for each that refers to it."""
 DEPTH_MAX = 100
 PARTS_MAX = 1_000_000
-"""A value that is made of more containers is opaque. What several parts refer to is looked into for each of
-them, so objects that all refer to each other would be looked into for ever."""
+"""The most containers and objects of a tree, which has a part once for each way to it, and of a graph, which
+has it once. A value that is made of more is opaque."""
 INTEGER_MAX = 2**63
-
-Tree: TypeAlias = Any
-"""See above."""
 
 _encoder = msgspec.msgpack.Encoder(enc_hook=encodable)
 pack_tree = _encoder.encode
@@ -102,55 +102,107 @@ def content_of(value: object, walk: Walk | None = None) -> Content:
     """
     walk = walk or Walk()
     try:
-        tree = walk.tree(value)
-        return Content(tree, walk.blobs)
-    except _TooManyParts:
+        return Content(uncollected(functools.partial(walk.whole, value)), walk.blobs)
+    except TooLarge:
         return Content(["opaque", type_name(value)], {})
 
 
-class _TooManyParts(BaseException):
-    """Not an `Exception`, which a part that cannot be looked into raises."""
+class _Known(NamedTuple):
+    """A long part that was looked into."""
+
+    tree: Tree
+    parts: int
+    depth: int  # down to here its tree has room
+    value: object  # no other may get its identity
 
 
 class Walk:
-    """One pass over a value."""
+    """One pass over a value; a second, if it is no tree."""
 
     def __init__(self) -> None:
         self.blobs: dict[str, bytes] = {}
         self._above: list[int] = []
         self._left = PARTS_MAX
-        self._flat: dict[int, tuple[Tree, object]] = {}  # the object too: no other may get its identity
+        self._known: dict[int, _Known] = {}
+        self._holder: Part | None = None  # of a graph, the part that is looked into
+        self._graph: dict[int, Part] = {}
+        self._values: list[object] = []
+
+    def whole(self, value: Any) -> Tree:
+        """The tree of a value, or else its graph.
+
+        Raises
+        ------
+        TooLarge
+            If there is neither.
+        """
+        try:
+            return self.tree(value)
+        except TooLarge:
+            self._known.clear()  # for its memory
+        self._part(value)
+        for each in self._values:  # it grows meanwhile
+            self._holder = part = self._graph[id(each)]
+            part.tree = self._look(each)
+        return graph_of([*self._graph.values()], pack_tree)
+
+    def _part(self, value: object) -> Part:
+        part = self._graph.get(id(value))
+        if part is None:
+            if len(self._graph) >= PARTS_MAX:
+                raise TooLarge
+            part = self._graph[id(value)] = Part()
+            self._values.append(value)
+        return part
 
     def tree(self, value: Any) -> Tree:
-        """The tree of one part; a container that contains itself is cut where it does."""
+        """The tree of one part; in a graph, what stands for it.
+
+        Raises
+        ------
+        TooLarge
+            If it contains itself, or there is no room for it.
+        """
         simple = _SIMPLE.get(type(value))
         if simple is not None:
             return simple(value)
-        if id(value) in self._above:
-            return ["cycle", len(self._above) - self._above.index(id(value))]
-        if len(self._above) >= DEPTH_MAX:
-            return self._opaque(value)
-        if not self._left:
-            raise _TooManyParts
-        self._left -= 1
-        self._above.append(id(value))
-        try:
-            look_into = _CONTAINERS.get(type(value))
-            if look_into is None:
-                return self._other(value)
-            return look_into(self, value) if len(value) < LONG_ITEMS_MIN else self._long(value, look_into)
-        finally:
-            self._above.pop()
+        if self._holder is not None:
+            return self._holder.hold(self._part(value))
+        known = self._known.get(id(value))
+        if known is None or known.depth < len(self._above):
+            return self._anew(value)
+        self._left -= known.parts
+        if self._left < 0:
+            raise TooLarge
+        return known.tree
 
-    def _long(self, value: Any, look_into: Callable[[Walk, Any], Tree]) -> Tree:
-        """A table of numbers and texts is the same wherever it stands: many rows may refer to one."""
-        if (known := self._flat.get(id(value))) is not None:
-            return known[0]
-        tree = look_into(self, value)
-        parts = chain(value, value.values()) if type(value) is dict else value
-        if isinstance(value, bytes | bytearray) or all(map(_SIMPLE.__contains__, map(type, parts))):
-            self._flat[id(value)] = tree, value
+    def _anew(self, value: Any) -> Tree:
+        above, left = self._above, self._left
+        if not left or len(above) >= DEPTH_MAX or id(value) in above:
+            raise TooLarge
+        self._left -= 1
+        above.append(id(value))
+        try:
+            tree = self._look(value)
+        finally:
+            above.pop()
+        parts = left - self._left
+        if parts >= LONG_ITEMS_MIN or (type(value) in _CONTAINERS and len(value) >= LONG_ITEMS_MIN):
+            depth = DEPTH_MAX - 1 if parts == 1 else len(above)
+            self._known[id(value)] = _Known(tree, parts, depth, value)
         return tree
+
+    def _look(self, value: Any) -> Tree:
+        look_into = _CONTAINERS.get(type(value))
+        if look_into is not None:
+            return look_into(self, value)
+        numpy = imported("numpy", "ndarray")
+        if numpy is not None and type(value) is numpy.ndarray:
+            return self._array(value)
+        try:
+            return self._other(value)
+        except Exception:  # it cannot be pickled, or one of its hooks fails
+            return self._opaque(value)
 
     def _list(self, value: list[Any]) -> Tree:
         return ["list", [self.tree(part) for part in value]]
@@ -178,9 +230,7 @@ class Walk:
     # ------------------------------------------------------------ all else
 
     def _other(self, value: Any) -> Tree:
-        numpy = imported("numpy", "ndarray")
-        if numpy is not None and type(value) is numpy.ndarray:
-            return self._array(value)
+        numpy = imported("numpy", "generic")
         if numpy is not None and isinstance(value, numpy.generic):
             item = value.item()  # of a long float itself, for Python has none
             return ["scalar", value.dtype.str, str(item) if type(item) is type(value) else self.tree(item)]
@@ -192,10 +242,7 @@ class Walk:
 
     def _artist(self, value: Any) -> Tree:
         """Of a figure, or axes, what it shows; all else of matplotlib refers to its whole figure."""
-        try:
-            shown = figures.data_of(value)
-        except Exception:  # it has what `figures` does not know
-            shown = None
+        shown = figures.data_of(value)
         return self._opaque(value) if shown is None else self._with_parts(value, shown)
 
     def _with_parts(self, value: Any, parts: dict[str, Any]) -> Tree:
@@ -224,16 +271,13 @@ class Walk:
             return None
 
     def _object(self, value: Any) -> Tree:
-        try:
-            if (parts := tensors.described(value)) is not None:
-                return self._with_parts(value, parts)
-            reduce = copyreg.dispatch_table.get(type(value))  # of unions, of regular expressions
-            made = value.__reduce_ex__(4) if reduce is None else reduce(value)
-            if isinstance(made, str):
-                return ["name", f"{type(value).__module__}.{made}"]
-            return ["object", type_name(value), self._parts(*made)]
-        except Exception:  # it cannot be pickled, or its hook fails
-            return self._opaque(value)
+        if (parts := tensors.described(value)) is not None:
+            return self._with_parts(value, parts)
+        reduce = copyreg.dispatch_table.get(type(value))  # of unions, of regular expressions
+        made = value.__reduce_ex__(4) if reduce is None else reduce(value)
+        if isinstance(made, str):
+            return ["name", f"{type(value).__module__}.{made}"]
+        return ["object", type_name(value), self._parts(*made)]
 
     def _opaque(self, value: Any) -> Tree:
         return ["opaque", type_name(value)]

@@ -17,6 +17,7 @@ from typing import Any
 
 from cloudburst_nb.capturing import beside, by_reference, raw_of
 from cloudburst_nb.content import Tree, Walk, digest_of, pack_tree
+from cloudburst_nb.entwined import TooLarge
 from cloudburst_nb.packaging import Packed
 from cloudburst_runtime import annotated, decorated
 from cloudburst_runtime.annotated import annotations_of
@@ -59,7 +60,7 @@ def fingerprint(packed: Packed) -> str:
     ]
     try:
         return digest_of(pack_tree([options, spec.source, walk.tree(packed.raw), walk.tree(packed.init)]))
-    except (_Unknown, Exception):
+    except (_Unknown, TooLarge, Exception):
         return ""
 
 
@@ -82,8 +83,10 @@ class _Thorough(Walk):
             raise _Unknown
         if type(value) is float:
             return ["float", value.hex()]  # a zero with its sign
-        if isinstance(value, str | bytes | int | tuple | None):
+        if value is None or type(value) in (str, bytes, int, bool):
             return super().tree(value)
+        if isinstance(value, str | bytes | int | tuple):  # a way back to it leads through what was met
+            return self._look(value)
         value = raw_of(value)
         met = self._met.get(id(value))
         if met is not None:

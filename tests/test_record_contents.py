@@ -14,6 +14,7 @@ import subprocess
 import sys
 import threading
 import types
+import weakref
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -159,21 +160,6 @@ def test_equal_objects_have_equal_contents() -> None:
         assert content_of(make()).digest == content_of(make()).digest
     assert content_of(0.0).digest == content_of(-0.0).digest
     assert content_of(np.arange(3, dtype=">i4")).digest == content_of(np.arange(3, dtype="<i4")).digest
-
-
-def test_a_value_whose_parts_refer_to_each_other_is_opaque_before_it_takes_for_ever(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr("cloudburst_nb.content.PARTS_MAX", 10_000)
-    doubled: list[Any] = []
-    for _ in range(90):
-        doubled = [doubled, doubled]
-    friends = [types.SimpleNamespace(friends=[]) for _ in range(30)]
-    for friend in friends:
-        friend.friends = list(friends)
-    assert content_of(doubled).tree == ["opaque", "list"]
-    assert content_of(friends[0]).tree[0] == "opaque"
-    assert content_of([[]] * 9_000).tree == ["list", [["list", []]] * 9_000]
 
 
 def test_what_a_cell_shows_of_a_plot_is_not_followed_through_its_whole_figure(
@@ -381,15 +367,9 @@ def test_what_cannot_be_looked_into_is_opaque_and_no_error() -> None:
         def __reduce_ex__(self, protocol: Any) -> Any:
             raise RuntimeError("no")
 
-    endless: list[Any] = []
-    endless.append(endless)
-    deep: Any = 0
-    for _ in range(5000):
-        deep = [deep]
     assert content_of(threading.Lock()).tree == ["opaque", "_thread.lock"]
     assert content_of(Refuses()).tree[0] == "opaque"
-    assert content_of(endless).tree == ["list", [["cycle", 1]]]
-    assert content_of(deep).digest == content_of(deep).digest
+    assert content_of([1, weakref.proxy(Refuses())]).tree == ["list", [1, ["opaque", "weakref.ProxyType"]]]
 
 
 @pytest.mark.parametrize(
@@ -408,6 +388,8 @@ def test_what_cannot_be_looked_into_is_opaque_and_no_error() -> None:
         (np.zeros(2), np.zeros(3), "array of shape (2,), float64: 0.0, 0.0 → array of shape (3,), float64"),
         ("a\nlong text\n" * 20, "a\nlong test\n" * 20, "…'long text'… → …'long test'…"),
         (None, [1], "None → [1]"),
+        (np.array([("a", 1)], "O,i"), np.array([("b", 1)], "O,i"), "[0][0]: 'a' → 'b'"),
+        (np.array(["blob", "a", 1], "O"), np.array(["blob", "a", 2], "O"), "[2]: 1 → 2"),
     ],
 )
 def test_a_difference_says_where_and_what(old: Any, new: Any, told: str) -> None:
@@ -448,6 +430,15 @@ def test_a_tolerance_does_not_forgive_more() -> None:
     assert "1 of 3" in difference.new
 
 
+@pytest.mark.parametrize("part", [b"data", np.zeros(3)])
+def test_what_goes_wrong_amid_plain_data_does_not_make_it_opaque(
+    part: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("cloudburst_nb.content.Walk._data", Mock(side_effect=MemoryError))
+    with pytest.raises(MemoryError):
+        content_of([{"a": part}])
+
+
 def test_a_numpy_that_another_thread_is_importing_is_none_yet(monkeypatch: pytest.MonkeyPatch) -> None:
     value = decimal.Decimal("1.5")
     expected, shown = content_of(value), preview(value)
@@ -461,14 +452,6 @@ def test_a_table_that_many_rows_refer_to_is_looked_into_once_and_counts_as_copie
     shared, copied = content_of([table, table]), content_of([table, table.copy()])
     assert shared.tree[1][0] is shared.tree[1][1]
     assert shared.digest == copied.digest
-
-
-def test_a_long_list_that_leads_back_is_not_the_same_wherever_it_stands() -> None:
-    whole: list[object] = []
-    inner = [whole] * 100
-    whole += [inner, [inner]]
-    near, (_, [far]) = content_of(whole).tree[1]
-    assert (near[1][0], far[1][0]) == (["cycle", 2], ["cycle", 3])
 
 
 @pytest.mark.parametrize(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import enum
 import re
 import subprocess
 import sys
@@ -10,6 +11,7 @@ import threading
 from collections import defaultdict
 from typing import Any
 
+import numpy as np
 import pytest
 
 from cloudburst_nb.packaging import Packed, pack
@@ -117,6 +119,29 @@ def test_values_that_differ_make_a_difference(left: object, right: object) -> No
     digests = [fingerprint(capturing(value)) for value in (left, right, left)]
     assert "" not in digests
     assert digests[0] == digests[2] != digests[1]
+
+
+def test_a_tuple_that_leads_back_to_itself_is_known() -> None:
+    def looped(label: int) -> tuple[list[Any], int]:
+        pair: tuple[list[Any], int] = ([], label)
+        pair[0].append(pair)
+        return pair
+
+    digests = [fingerprint(capturing(looped(label))) for label in (1, 2, 1)]
+    assert "" != digests[0] == digests[2] != digests[1]
+
+
+@pytest.mark.parametrize(("kind", "values"), [(enum.IntEnum, (1, 2)), (enum.StrEnum, "ab")])
+def test_a_member_that_is_a_number_or_a_text_is_known(kind: Any, values: Any) -> None:
+    one, other = kind("Mode", dict(zip("AB", values, strict=True)))
+    digests = [fingerprint(capturing(member)) for member in (one, other, one)]
+    assert "" != digests[0] == digests[2] != digests[1]
+
+
+def test_it_does_not_count_whether_texts_of_a_subclass_are_one_object() -> None:
+    """Else it would count in which order a set has them."""
+    one, other = np.str_("a"), np.str_("a")
+    assert fingerprint(capturing([one, one])) == fingerprint(capturing([one, other])) != ""
 
 
 def test_options_make_a_difference() -> None:

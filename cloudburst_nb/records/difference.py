@@ -7,14 +7,20 @@ compared with a tolerance, and then a whole number and a fraction may be the sam
 from __future__ import annotations
 
 import math
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterator
-from itertools import zip_longest
+from itertools import chain, product, zip_longest
 from typing import Any, NamedTuple, TypeAlias
 
-from cloudburst_nb.content import Tree, pack_tree
+from cloudburst_nb.content import Tree, digest_of, pack_tree
+from cloudburst_nb.entwined import followed, is_link, opened
 from cloudburst_nb.records.showing import MISSING, SHOWN_CHARACTERS_MAX, SHOWN_PARTS_MAX, kind_name, show
 
 CONTEXT_CHARACTERS = 24
+PATH_CHARACTERS_MAX = 160
+"""A longer way through a graph is told without its middle."""
+OUTLINE_LINKS_MAX = 2
+"""So far it is looked whether two elements of sets are alike."""
 Blobs: TypeAlias = Callable[[str], bytes]
 """The long data of a digest."""
 
@@ -64,7 +70,7 @@ def differences(
     blobs: tuple[Blobs, Blobs] | None = None,
     path: str = "",
 ) -> Iterator[Difference]:
-    """The places where two contents differ, in order; none if they are equal.
+    """The places where two contents differ, in order, of graphs the nearest first; none if they are equal.
 
     Parameters
     ----------
@@ -82,64 +88,154 @@ def differences(
     >>> [str(each) for each in differences(["list", [1, 2]], ["list", [1, 3, 4]])]
     ['[1]: 2 → 3', '[2]: nothing → 4']
     """
-    return _Comparison(tolerance, blobs).between(old, new, path)
+    return _Comparison(tolerance, blobs).of_contents(old, new, path)
 
 
 class _Comparison:
     def __init__(self, tolerance: Tolerance, blobs: tuple[Blobs, Blobs] | None) -> None:
         self.tolerance = tolerance
         self.blobs = blobs
+        self._entries: tuple[list[Tree], list[Tree]] = [], []
+        self._waiting: deque[tuple[Tree, Tree, str]] = deque()
+        self._met: set[tuple[int, int]] = set()
+        self._outlines: dict[tuple[int, int, bool], str] = {}
 
-    def between(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
+    def of_contents(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
+        """Graphs are followed side by side, and each pair of entries is compared once."""
         if pack_tree(old) == pack_tree(new):
             return
+        roots, self._entries = zip(opened(old), opened(new), strict=True)
+        yield from self.between(roots[0], roots[1], path)
+        while self._waiting:
+            yield from self._inside(*self._waiting.popleft())
+
+    def between(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
+        if is_link(old) or is_link(new):
+            old, new = map(followed, (old, new), self._entries)
+            if (id(old), id(new)) not in self._met:
+                self._met.add((id(old), id(new)))
+                self._waiting.append((old, new, _shortened(path)))
+        elif pack_tree(old) != pack_tree(new):
+            yield from self._inside(old, new, path)
+
+    def _inside(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
+        """Of entries, equal bytes say nothing: one number may stand for different ones."""
         mine, theirs = _number(old), _number(new)
         if mine is not None and theirs is not None and (self.tolerance or _alike(old, new)):
             if not self.tolerance.allows(mine, theirs):
                 yield Difference(path, show(old), show(new))
             return
-        tag = old[0] if isinstance(old, list) else None
-        if tag is None or not isinstance(new, list) or new[0] != tag or tag not in _WAYS:
-            yield _plain(old, new, path)
-            return
-        yield from _WAYS[tag](self, old, new, path)
+        is_same_kind = isinstance(old, list) and isinstance(new, list) and old[0] == new[0]
+        way = _WAYS.get(old[0]) if is_same_kind else None
+        yield from (way or _Comparison._plain)(self, old, new, path)
+
+    def _shown(self, old: Tree, new: Tree) -> tuple[str, str]:
+        return show(["graph", old, self._entries[0]]), show(["graph", new, self._entries[1]])
+
+    def _plain(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
+        if isinstance(old, str) and isinstance(new, str):
+            yield Difference(path, *_texts(old, new))
+        elif pack_tree(old) != pack_tree(new):
+            shown = self._shown(old, new)
+            if shown[0] == shown[1]:  # 1 and 1.0 read differently; an array and a list of the same may not
+                shown = f"{shown[0]} ({kind_name(old)})", f"{shown[1]} ({kind_name(new)})"
+            yield Difference(path, *shown)
 
     def _sequences(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
-        for index, (one, other) in enumerate(zip_longest(old[1], new[1], fillvalue=MISSING)):
-            yield from self.between(one, other, f"{path}[{index}]")
+        yield from self._in_order(old[1], new[1], lambda index: f"{path}[{index}]")
+
+    def _in_order(self, old: list[Tree], new: list[Tree], name: Callable[[int], str]) -> Iterator[Difference]:
+        for index, (one, other) in enumerate(zip_longest(old, new, fillvalue=MISSING)):
+            yield from self.between(one, other, name(index))
 
     def _sets(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
-        mine = {pack_tree(part) for part in old[1]}
-        theirs = {pack_tree(part) for part in new[1]}
-        gone = [show(part) for part in old[1] if pack_tree(part) not in theirs]
-        came = [show(part) for part in new[1] if pack_tree(part) not in mine]
-        yield Difference(path, _listed(gone), _listed(came))
+        mine, theirs = ([part for part in each[1] if not is_link(part)] for each in (old, new))
+        gone, came = _only_in_each(mine, theirs)
+        if gone or came:
+            yield Difference(path, _listed(gone), _listed(came))
+        mine, theirs = ([[part] for part in each[1] if is_link(part)] for each in (old, new))
+        for one, other in self._counterparts(mine, theirs):
+            yield from self.between(one[0], other[0], f"{path}(an element)")
 
     def _dicts(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
-        yield from self._labelled(old[1], new[1], lambda key: f"{path}[{show(key)}]")
+        mine, theirs = ([pair for pair in each[1] if not is_link(pair[0])] for each in (old, new))
+        yield from self._labelled(mine, theirs, lambda key: f"{path}[{show(key)}]")
+        mine, theirs = ([pair for pair in each[1] if is_link(pair[0])] for each in (old, new))
+        for one, other in self._counterparts(mine, theirs):
+            yield from self.between(one[0], other[0], f"{path}(a key)")
+            yield from self.between(one[1], other[1], f"{path}(a value)")
+
+    def _counterparts(self, old: list[Any], new: list[Any]) -> Iterator[tuple[Any, Any]]:
+        """Of items that begin with a link, those go together that look most alike; the rest in order."""
+        for is_rough, reach in product((False, True), range(OUTLINE_LINKS_MAX, -1, -1)):
+            if not (old and new):
+                break
+            free: dict[str, deque[Any]] = defaultdict(deque)
+            for item in new:
+                free[self._outline(item[0], self._entries[1], reach, is_rough)].append(item)
+            left = []
+            for item in old:
+                if alike := free.get(self._outline(item[0], self._entries[0], reach, is_rough)):
+                    yield item, alike.popleft()
+                else:
+                    left.append(item)
+            old, new = left, [*chain(*free.values())]
+        yield from zip_longest(old, new, fillvalue=[MISSING] * 2)
+
+    def _outline(self, link: Tree, entries: list[Tree], reach: int, is_rough: bool) -> str:
+        """A digest of an entry and of those within so many links; ``is_rough``: without their fractions."""
+
+        def outlined(tree: Tree) -> Tree:
+            if not isinstance(tree, list):
+                return None if is_rough and isinstance(tree, float) else tree
+            if _may_be_link(tree, entries):
+                return reach and self._outline(tree, entries, reach - 1, is_rough)
+            return [outlined(part) for part in tree]
+
+        entry = followed(link, entries)
+        if (key := (id(entry), reach, is_rough)) not in self._outlines:
+            self._outlines[key] = digest_of(pack_tree(outlined(entry)))
+        return self._outlines[key]
+
+    def _functions(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
+        if old[1:3] != new[1:3]:
+            yield from self._plain(old, new, path)
+        else:
+            yield from self._in_order(
+                old[3], new[3], lambda at: f"{path}({'closure' if at > 1 else 'defaults'})"
+            )
+
+    def _scalars(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
+        if old[1] == new[1] and (is_link(old[2]) or is_link(new[2])):
+            yield from self.between(old[2], new[2], path)
+        else:
+            yield from self._plain(old, new, path)
 
     def _objects(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
         if old[1] != new[1]:
-            yield Difference(path, show(old), show(new))
+            yield Difference(path, *self._shown(old, new))
             return
         yield from self._labelled(
             old[2], new[2], lambda label: f"{path}{label}" if label[0] == "." else f"{path}({label})"
         )
 
     def _labelled(self, old: list[Any], new: list[Any], name: Callable[[Any], str]) -> Iterator[Difference]:
-        mine = {pack_tree(label): (label, part) for label, part in old}
-        theirs = {pack_tree(label): (label, part) for label, part in new}
-        for key in dict.fromkeys([*mine, *theirs]):
-            label = (mine.get(key) or theirs[key])[0]
-            one, other = (each.get(key, (None, MISSING))[1] for each in (mine, theirs))
-            yield from self.between(one, other, name(label))
+        parts: dict[bytes, tuple[Any, list[Tree], list[Tree]]] = {}  # objects with one content may be keys
+        for side, pairs in enumerate((old, new), 1):
+            for label, part in pairs:
+                parts.setdefault(pack_tree(label), (label, [], []))[side].append(part)
+        for label, mine, theirs in parts.values():
+            if len(mine) > 1 or len(theirs) > 1:
+                mine, theirs = sorted(mine, key=pack_tree), sorted(theirs, key=pack_tree)
+            for one, other in zip_longest(mine, theirs, fillvalue=MISSING):
+                yield from self.between(one, other, name(label))
 
     def _arrays(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
         if old[1:3] != new[1:3]:
             yield Difference(path, show(old), show(new))
-        elif isinstance(old[3], list) and isinstance(new[3], list) and "O" in old[1]:
+        elif _has_contents(old):
             yield from self._sequences(["list", old[3]], ["list", new[3]], path)
-        else:
+        elif old[3] != new[3]:
             yield from self._elements(old, new, path)
 
     def _elements(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
@@ -182,6 +278,8 @@ _WAYS: dict[str, Callable[[_Comparison, Tree, Tree, str], Iterator[Difference]]]
     "dict": _Comparison._dicts,
     "object": _Comparison._objects,
     "array": _Comparison._arrays,
+    "code": _Comparison._functions,
+    "scalar": _Comparison._scalars,
 }
 
 
@@ -218,13 +316,31 @@ def _alike(old: Tree, new: Tree) -> bool:
     return type(old) is type(new)
 
 
-def _plain(old: Tree, new: Tree, path: str) -> Difference:
-    if isinstance(old, str) and isinstance(new, str):
-        return Difference(path, *_texts(old, new))
-    shown = show(old), show(new)
-    if shown[0] == shown[1]:  # 1 and 1.0 read differently; an array and a list of the same may not
-        shown = f"{shown[0]} ({kind_name(old)})", f"{shown[1]} ({kind_name(new)})"
-    return Difference(path, *shown)
+def _has_contents(array: Tree) -> bool:
+    """Whether its data is a list of contents, not bytes or a blob: of objects, or of records with some."""
+    _, dtype, _, data = array
+    return isinstance(data, list) and (dtype == "|O" or [*map(type, data)] != [str, str, int])
+
+
+def _may_be_link(tree: list[Any], entries: list[Tree]) -> bool:
+    """Of any list in a tree: also the elements of ``["link", 0]`` look like one."""
+    return len(tree) == 2 and tree[0] == "link" and type(tree[1]) is int and 0 <= tree[1] < len(entries)
+
+
+def _only_in_each(old: list[Tree], new: list[Tree]) -> tuple[list[str], list[str]]:
+    """The elements that have gone, and those that have come; several may have one content."""
+    mine, theirs = [*map(pack_tree, old)], [*map(pack_tree, new)]
+    counts = Counter(mine), Counter(theirs)
+    changed = {packed for packed, _ in counts[0].items() ^ counts[1].items()}
+    pairs = zip([*mine, *theirs], [*old, *new], strict=True)
+    trees = {packed: tree for packed, tree in pairs if packed in changed}
+    more = [(show(tree), counts[0][packed] - counts[1][packed]) for packed, tree in trees.items()]
+    return [text for text, by in more for _ in range(by)], [text for text, by in more for _ in range(-by)]
+
+
+def _shortened(path: str) -> str:
+    half = PATH_CHARACTERS_MAX // 2
+    return path if len(path) <= PATH_CHARACTERS_MAX else f"{path[: half - 1]}…{path[-half:]}"
 
 
 def _texts(old: str, new: str) -> tuple[str, str]:

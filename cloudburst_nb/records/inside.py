@@ -98,7 +98,7 @@ class ContentFormatter(BaseFormatter):
         return {"kind": kind, **told}
 
 
-LASTING: dict[type, Callable[[Any], object]] = {
+LASTING: dict[type, Callable[[Any], tuple[object, ...]]] = {
     Timings: lambda timings: ("timings", sorted(timings.get("nodes", ()))),
     Calls: lambda calls: ("calls", calls.calls, calls.errors),
     Version: lambda version: ("version", version.lattice, version.nbytes),
@@ -113,7 +113,7 @@ class Lasting(Walk):
         if any(base.__module__.startswith("matplotlib.") for base in type(value).__mro__):
             return self._opaque(value)  # it refers to its whole figure, which is compared where that is shown
         lasting = LASTING.get(type(value))
-        return super()._other(value) if lasting is None else self.tree(lasting(value))
+        return super()._other(value) if lasting is None else self._tuple(lasting(value))
 
 
 def shown_by(value: Any) -> tuple[str, Any]:

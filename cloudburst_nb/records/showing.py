@@ -5,9 +5,12 @@ Law: a content in (`content`), text out, bounded in length and depth.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from cloudburst_nb.content import Tree
+from cloudburst_nb.entwined import followed, opened
 from cloudburst_runtime.texts import sendable
 
 SHOWN_CHARACTERS_MAX = 120
@@ -25,23 +28,29 @@ def show(tree: Tree, characters_max: int = SHOWN_CHARACTERS_MAX) -> str:
     >>> show(["dict", [["a", ["tuple", [1]]], ["b", ["set", ["x"]]]]])
     "{'a': (1,), 'b': {'x'}}"
     """
-    text = _shown(tree, 0).replace("\n", " ")
+    root, entries = opened(tree)
+    text = _shown(root, (), entries).replace("\n", " ")
     return text if len(text) <= characters_max else f"{text[: characters_max - 1]}…"
 
 
-def _shown(tree: Tree, depth: int) -> str:
+def _shown(tree: Tree, above: tuple[int, ...], entries: list[Tree]) -> str:
+    """``above``: the identities of the trees that it is shown in."""
+    tree = followed(tree, entries)
     if not isinstance(tree, list):
         return repr(tree)
-    if depth >= SHOWN_DEPTH_MAX:
+    if len(above) >= SHOWN_DEPTH_MAX or id(tree) in above:
         return "…"
-    tag, rest = tree[0], tree[1:]
+    tag, *rest = tree
+    inner = partial(_shown, above=(*above, id(tree)), entries=entries)
     if tag in _BRACKETS:
-        return _between(tag, [_shown(part, depth + 1) for part in _first(rest[0])], len(rest[0]))
+        return _between(tag, [inner(part) for part in _first(rest[0])], len(rest[0]))
     if tag == "dict":
-        pairs = [f"{_shown(pair[0], depth + 1)}: {_shown(pair[1], depth + 1)}" for pair in _first(rest[0])]
+        pairs = [f"{inner(key)}: {inner(part)}" for key, part in _first(rest[0])]
         return f"{{{_with_more(pairs, len(rest[0]))}}}"
     if tag == "object":
-        return _shown_object(rest[0], rest[1], depth)
+        return _shown_object(rest[0], rest[1], inner, entries)
+    if tag == "scalar":
+        return f"{_dtype(rest[0])}({_shown(rest[1], above, entries)})"
     return _shown_leaf(tag, rest)
 
 
@@ -64,17 +73,17 @@ def _with_more(parts: list[str], count: int) -> str:
     return ", ".join(parts) + (f", … {count} in all" if count > len(parts) else "")
 
 
-def _shown_object(kind: str, parts: list[list[Any]], depth: int) -> str:
-    name = kind.rpartition(".")[2]
-    inner = []
+def _shown_object(
+    kind: str, parts: list[list[Any]], inner: Callable[[Tree], str], entries: list[Tree]
+) -> str:
+    named = []
     for label, part in parts:
         if label == "args":
-            inner += [_shown(each, depth + 1) for each in _first(part[1])]
-        elif label.startswith("."):
-            inner.append(f"{label[1:]}={_shown(part, depth + 1)}")
+            named += [("", each) for each in _first(followed(part, entries)[1])]
         elif label != "made by":
-            inner.append(_shown(part, depth + 1))
-    return f"{name}({_with_more(inner[:SHOWN_PARTS_MAX], len(inner))})"
+            named.append((f"{label[1:]}=" if label.startswith(".") else "", part))
+    shown = [name + inner(part) for name, part in _first(named)]
+    return f"{kind.rpartition('.')[2]}({_with_more(shown, len(named))})"
 
 
 def _shown_leaf(tag: str, rest: list[Any]) -> str:
@@ -90,13 +99,9 @@ def _shown_leaf(tag: str, rest: list[Any]) -> str:
     if tag == "float":
         return str(rest[0])
     if tag == "complex":
-        return f"complex({', '.join(_shown(part, 0) for part in rest)})"
-    if tag == "scalar":
-        return f"{_dtype(rest[0])}({_shown(rest[1], 0)})"
+        return f"complex({', '.join(_shown(part, (), []) for part in rest)})"
     if tag == "text":
         return repr(rest[0].decode("utf-8", "surrogatepass"))
-    if tag == "cycle":
-        return "…"
     if tag == "code":
         return f"function {rest[0]} ({rest[1][:8]})"
     return f"<{rest[0]}>"
