@@ -90,6 +90,20 @@ def test_a_batch_that_stays_small_does_not_look_through_all_calls_that_wait(monk
     assert len(looked) < 100
 
 
+@pytest.mark.parametrize(("took_ms", "expected"), [(None, 4), (5.0, 4), (0.01, 2)])
+def test_a_request_looks_for_others_the_longer_the_longer_a_batch_takes(took_ms, expected):
+    bench = called(0, ("batch",))
+    if took_ms is not None:
+        bench.call(1, SERVED, ["e1"])
+        bench.now += took_ms
+        bench.ran()
+    for number in range(2, 5_000):
+        bench.call(number, *((SERVED, ["e1"]) if number % 1_500 == 3 else ()))
+    bench.ran()
+    assert bench.core.running[0].batching
+    assert len(bench.core.running) == expected
+
+
 def test_a_long_dag_whose_header_names_each_executor_once():
     bench = called(0, ["f"] * 8 + ["batch"])
     for number in range(1, 11):

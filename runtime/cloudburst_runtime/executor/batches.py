@@ -28,6 +28,10 @@ AHEAD_BATCHES = 8
 """What belongs to a later step of a DAG is looked for among so many batches' worth of tasks: behind them
 there may be thousands of calls that have not begun."""
 
+LOOKED_PER_MS = 2_000
+"""For each millisecond that the last batch took, its search included, so many tasks are looked at, and no
+fewer than for one. That takes a quarter of the time: a longer search would cost more than a further batch."""
+
 
 class Batches:
     """Of one executor's queue; a batch has up to ``size_max`` requests.
@@ -49,8 +53,15 @@ class Batches:
             queue.restore([first])
             queue.remove(feeder)
             return [feeder]
-        among = self._ahead if first.inputs else None
-        return [first, *queue.take(self._size_max - 1, first.batches_with, among)]
+        return [first, *queue.take(self._size_max - 1, first.batches_with, self._reach(first))]
+
+    def _reach(self, first: Task) -> int | None:
+        """Among how many tasks the rest of its batch is looked for; among all, until one has run."""
+        assert first.function is not None
+        if first.inputs:
+            return self._ahead
+        took_ms = self._took_ms.get(first.function.name)
+        return None if took_ms is None else int(LOOKED_PER_MS * max(1.0, took_ms))
 
     def _feeder(self, first: Task, now: Millis) -> Task | None:
         """The next step that leads to a further request, if the batch has room and time for it."""
