@@ -162,6 +162,21 @@ def test_equal_objects_have_equal_contents() -> None:
     assert content_of(np.arange(3, dtype=">i4")).digest == content_of(np.arange(3, dtype="<i4")).digest
 
 
+def test_a_value_whose_parts_refer_to_each_other_does_not_take_for_ever(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("cloudburst_nb.content.PARTS_MAX", 10_000)
+    doubled: list[Any] = []
+    for _ in range(90):
+        doubled = [doubled, doubled]
+    friends = [types.SimpleNamespace(friends=[]) for _ in range(30)]
+    for friend in friends:
+        friend.friends = list(friends)
+    assert content_of(doubled).tree[0] == "graph"
+    assert content_of(friends[0]).tree[0] == "graph"
+    assert content_of([[]] * 9_000).tree == ["list", [["list", []]] * 9_000]
+
+
 def test_what_a_cell_shows_of_a_plot_is_not_followed_through_its_whole_figure(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -367,6 +382,10 @@ def test_what_cannot_be_looked_into_is_opaque_and_no_error() -> None:
         def __reduce_ex__(self, protocol: Any) -> Any:
             raise RuntimeError("no")
 
+    deep: Any = 0
+    for _ in range(5000):
+        deep = [deep]
+    assert content_of(deep).digest == content_of(deep).digest
     assert content_of(threading.Lock()).tree == ["opaque", "_thread.lock"]
     assert content_of(Refuses()).tree[0] == "opaque"
     assert content_of([1, weakref.proxy(Refuses())]).tree == ["list", [1, ["opaque", "weakref.ProxyType"]]]
@@ -452,6 +471,16 @@ def test_a_table_that_many_rows_refer_to_is_looked_into_once_and_counts_as_copie
     shared, copied = content_of([table, table]), content_of([table, table.copy()])
     assert shared.tree[1][0] is shared.tree[1][1]
     assert shared.digest == copied.digest
+
+
+def test_a_long_list_that_leads_back_does_so_wherever_it_stands() -> None:
+    whole: list[object] = []
+    inner = [whole] * 100
+    whole += [inner, [inner]]
+    _, root, entries = content_of(whole).tree
+    near, around = entries[root[1]][1]
+    assert entries[near[1]] == ["list", [root] * 100]
+    assert entries[around[1]] == ["list", [near]]
 
 
 @pytest.mark.parametrize(
