@@ -215,7 +215,10 @@ class Walk:
 
     def _dict(self, value: dict[Any, Any]) -> Tree:
         pairs = [[self.tree(key), self.tree(part)] for key, part in value.items()]
-        return ["dict", sorted(pairs, key=lambda pair: pack_tree(pair[0]))]
+        by_key = {pack_tree(pair[0]): pair for pair in pairs}
+        if len(by_key) < len(pairs):  # objects with one content are keys: their values give the order
+            return ["dict", sorted(pairs, key=pack_tree)]
+        return ["dict", [by_key[packed] for packed in sorted(by_key)]]
 
     def _bytes(self, value: bytes | bytearray) -> Tree:
         return [type(value).__name__, self._data(bytes(value))]

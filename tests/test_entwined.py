@@ -231,6 +231,7 @@ def test_keys_with_one_content_are_all_compared() -> None:
     one, other = Node(), Node()
     assert told({one: 1, other: 2}, {one: 0, other: 2}) == ["[Node(label=None, others=None)]: 1 → 0"]
     assert not told({one: 1, other: 2}, {other: 2, one: 1})
+    assert content_of({one: 1, other: 2}).digest == content_of({other: 2, one: 1}).digest
 
 
 def test_short_keys_and_elements_are_named_beside_long_ones() -> None:

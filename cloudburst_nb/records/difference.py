@@ -225,8 +225,6 @@ class _Comparison:
             for label, part in pairs:
                 parts.setdefault(pack_tree(label), (label, [], []))[side].append(part)
         for label, mine, theirs in parts.values():
-            if len(mine) > 1 or len(theirs) > 1:
-                mine, theirs = sorted(mine, key=pack_tree), sorted(theirs, key=pack_tree)
             for one, other in zip_longest(mine, theirs, fillvalue=MISSING):
                 yield from self.between(one, other, name(label))
 
