@@ -102,9 +102,9 @@ class _Comparison:
 
     def of_contents(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
         """Graphs are followed side by side, and each pair of entries is compared once."""
-        if pack_tree(old) == pack_tree(new):
-            return
         roots, self._entries = zip(opened(old), opened(new), strict=True)
+        if all(self._entries) and pack_tree(old) == pack_tree(new):  # of trees, `between` sees that
+            return
         yield from self.between(roots[0], roots[1], path)
         while self._waiting:
             yield from self._inside(*self._waiting.popleft())
