@@ -139,7 +139,7 @@ class Client(Futures, Keys, Stores):
         """What tells it from others: another one may listen at the same TCP address, but has other keys."""
         return getattr(self._shell.where, "server_key", self._shell.where)
 
-    def register(self, packed: Packed) -> CloudFunction:
+    def register_packed(self, packed: Packed) -> CloudFunction:
         """Register what `packaging.pack` made."""
         runtimes.settle(self)  # what was defined before under the same name is to be an earlier version
         made = CloudFunction(packed)

@@ -233,7 +233,7 @@ class CloudburstConnection:
         if isinstance(function, tuple):
             function, init = _class_and_arguments(function)
         packed = pack(function, check_name(name, "function"), library=True, init=init)
-        return CloudburstFunction(name, self._client, self._client.register(packed))
+        return CloudburstFunction(name, self._client, self._client.register_packed(packed))
 
     def get_function(self, name: str) -> CloudburstFunction | None:
         """The handle of a registered function; None, and a printed hint, if there is none of that name.

@@ -48,7 +48,15 @@ _KEPT = "put it into the store, cb.put('data', value), and give functions cb.ref
 _UP = "cb.up(executors=4) starts a runtime, and so does the first call"
 _DOWN = "cb.down() ends the runtime"
 _STATE = "values in the store do that: cb.put('n', 1, lattice='counter') adds, cb.get('n') reads"
+_ORIGINAL = "cb.CloudburstConnection() has Cloudburst's own interface; without it,"
 CLIENT = {
+    "register": f"{_ORIGINAL} cb.function(f, name='f') makes a cloud function",
+    "register_dag": f"{_ORIGINAL} cb.dag('name', f >> g) makes a DAG",
+    "call_dag": f"{_ORIGINAL} cb.get_dag('name')(x) returns a future",
+    "exec_func": f"{_ORIGINAL} cb.get_function('name')(x) returns a future",
+    "get_object": f"{_ORIGINAL} cb.get(key) reads",
+    "put_object": f"{_ORIGINAL} cb.put(key, value) writes",
+    "kvs_client": f"{_ORIGINAL} cb.get(key) reads and cb.put(key, value) writes",
     "submit": f"{_MADE} f(x) returns a future",
     "map": f"{_MADE} f.map(xs) returns futures",
     "apply_async": f"{_MADE} f(x) returns a future",

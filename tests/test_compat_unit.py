@@ -60,7 +60,7 @@ class FakeClient:
         self.calls: list[dict[str, Any]] = []
         self.keys = 0
 
-    def register(self, packed: Packed) -> FakeFunction:
+    def register_packed(self, packed: Packed) -> FakeFunction:
         version = self.registered[packed.spec.name].version + 1 if packed.spec.name in self.registered else 1
         self.registered[packed.spec.name] = FakeFunction(packed, version)
         return self.registered[packed.spec.name]

@@ -99,6 +99,14 @@ def test_the_package_says_what_does_it(name: str) -> None:
     assert str(caught.value).endswith(f"no attribute {name!r}: {elsewhere.PACKAGE[name]}")
 
 
+@pytest.mark.parametrize("holder", [cb, object.__new__(cb.Client)], ids=["package", "client"])
+@pytest.mark.parametrize("name", ["register", "register_dag", "call_dag", "put_object", "kvs_client"])
+def test_names_of_the_original_lead_to_its_interface(holder: object, name: str) -> None:
+    assert hasattr(cb.CloudburstConnection, name)
+    with pytest.raises(AttributeError, match=r"cb\.CloudburstConnection\(\) has"):
+        getattr(holder, name)
+
+
 def test_options_of_others_are_refused_with_ours() -> None:
     with pytest.raises(TypeError, match="n_workers") as caught:
         PACKAGE.up(n_workers=2)

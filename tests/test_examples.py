@@ -65,7 +65,7 @@ WITH_RUNTIME = {
     )
 }
 INTERNAL = {
-    "Client.register",
+    "Client.register_packed",
     "Client.define_dag",
     "Client.new_key",
     "CloudburstFuture.abandon",

@@ -137,7 +137,7 @@ def register(client: Client, package: Package) -> list[str]:
     beside.include(package.modules)
     for name, made in package.objects.items():
         # Not refreshed: each function has a module of its own, and all would be looked at for each.
-        client.register(pack(made, name, refresh=False, **package.options[name]))
+        client.register_packed(pack(made, name, refresh=False, **package.options[name]))
     for name in package.objects.keys() & client.dags():  # `call` would prefer it
         client.delete_dag(name)
     for spec in package.dags:

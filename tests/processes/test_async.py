@@ -29,7 +29,7 @@ def inc(x):
 @pytest.fixture(scope="module", autouse=True)
 def functions(client):
     """The function above, with this module's runtime."""
-    client.register(inc._packed)
+    client.register_packed(inc._packed)
 
 
 class Clock:

@@ -69,7 +69,7 @@ def test_an_earlier_definition_that_is_called_does_not_take_the_newest_ones_plac
 def test_what_is_registered_outright_comes_after_what_was_defined_before(alone):
     cb.function(lambda: "before", name="taken")
     with cb.up(executors=1) as client:
-        client.register(pack(lambda: "after", "taken"))
+        client.register_packed(pack(lambda: "after", "taken"))
         assert client.get_function("taken")().get(LIMIT) == "after"
 
 

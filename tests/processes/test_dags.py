@@ -77,7 +77,7 @@ def square(x):
 def functions(client):
     """The functions above, with this module's runtime."""
     for made in (load, left, right, merge, count, fail, slow, increment, square):
-        assert client.register(made._packed).version == 1
+        assert client.register_packed(made._packed).version == 1
 
 
 # ---------------------------------------------------------------- shape and arguments

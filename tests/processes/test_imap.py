@@ -205,7 +205,7 @@ class TestValues:
     def test_a_function_that_another_replaces_by_one_for_batches_is_not_given_a_bundle(self, client):
         values = cb.function(lambda x: x, name="changes").imap(itertools.count())
         assert list(itertools.islice(values, MANY)) == list(range(MANY))
-        client.register(pack(lambda xs=(), **others: [*xs], name="changes", batching=True))
+        client.register_packed(pack(lambda xs=(), **others: [*xs], name="changes", batching=True))
         assert "begin its imap() again" in str(until_it_raises(values)[1])
 
     def test_one_that_is_given_a_time_out_here_has_no_more_bundles(self):

@@ -68,7 +68,7 @@ def own(consistency):
 def functions(client):
     """The functions above, with this module's runtime."""
     for made in (look, change, again, both, write, own, transfer):
-        assert client.register(made._packed).version == 1
+        assert client.register_packed(made._packed).version == 1
 
 
 @pytest.mark.parametrize("level", LEVELS)

@@ -70,7 +70,7 @@ def nap_too(x):
 def functions(client):
     """The functions above, with this module's runtime."""
     for made in (load, left, right, merge, fail, tagged, doubled, nap, nap_too):
-        assert client.register(made._packed).version == 1
+        assert client.register_packed(made._packed).version == 1
 
 
 def test_a_short_dag_says_the_same_before_and_after_it_becomes_one_task():
