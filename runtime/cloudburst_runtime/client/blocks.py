@@ -29,6 +29,9 @@ calls have ended, all that may not be in the store yet."""
 DOUBTED_MAX = 256
 """Keys that are looked up at once."""
 
+TOLD_MAX = 4
+"""So many calls in a row are told of many unsure keys; then all of these are looked up first (`lookups`)."""
+
 PLAIN = ""
 """Stands in a `Due` for the transaction of what none has written."""
 
@@ -64,6 +67,8 @@ class Block:
         self._unsure: dict[str, None] = {}
         """The keys that may not be in the store yet as they are due."""
         self._doubts = False
+        self._told = self._to_review = 0
+        """How many calls were told of many of these; how many of them are still to be looked up."""
         self._whole: dict[Order, None] = {}
         """Transactions of which all is due, and nothing was read as it was before."""
 
@@ -156,9 +161,23 @@ class Block:
         self._doubts = True
         return list(islice(self._unsure, DOUBTED_MAX))
 
-    def settled(self, found: Iterable[tuple[str, Entry]]) -> None:
-        """The store has this of the keys that were doubted, and the client's floor has it now."""
+    def begins_review(self, unsure_max: int) -> bool:
+        """One more call is to be told what is `unsure`: whether all of that is to be looked up before."""
+        self._told = self._told + 1 if len(self._unsure) > unsure_max else 0
+        if self._told <= TOLD_MAX:
+            return False
+        self._told, self._to_review = 0, len(self._unsure)
+        return True
+
+    def is_under_review(self, unsure_max: int) -> bool:
+        """Whether more than so many are still `unsure`, and not all have had their turn since that began."""
+        return self._to_review > 0 and len(self._unsure) > unsure_max
+
+    def settled(self, found: list[tuple[str, Entry]]) -> None:
+        """The store has this of the keys that were doubted, and the client's floor has it now; nothing if it
+        could not say, which ends a review."""
         self._doubts = False
+        self._to_review = self._to_review - len(found) if found else 0
         for key, entry in found:
             if key in self._unsure:
                 del self._unsure[key]

@@ -14,10 +14,10 @@ revocation. When an executor is lost, its calls run again as another *attempt*, 
 a lost message delays it and nothing more.
 
 This file routes events and ends calls; `leases` are what calls are placed with, `placing` asks for them,
-`dependencies`, `gates` and `windows` hold some calls back, `volleys` says which go together, `dispatch` sends
-them, `recovery` looks after those that are not answered, `keyed` ones end in the store, and `requests` are
-all else that is asked of the node and the store. Each call gets exactly one `Resolve`, or is in one
-`ResolveAll`.
+`dependencies`, `gates`, `lookups` and `windows` hold some calls back, `volleys` says which go together,
+`dispatch` sends them, `recovery` looks after those that are not answered, `keyed` ones end in the store, and
+`requests` are all else that is asked of the node and the store. Each call gets exactly one `Resolve`, or is
+in one `ResolveAll`.
 """
 
 from __future__ import annotations
@@ -54,6 +54,7 @@ from cloudburst_runtime.client.inlining import Missed, Permit, summons
 from cloudburst_runtime.client.keyed import Keyed
 from cloudburst_runtime.client.leases import Leases, note_unasked
 from cloudburst_runtime.client.legs import Legs
+from cloudburst_runtime.client.lookups import Lookups
 from cloudburst_runtime.client.parts import as_it_is
 from cloudburst_runtime.client.placing import Placing
 from cloudburst_runtime.client.recovery import LOST_TIMER, WIDEN_TIMER, Recovery, unavailable
@@ -166,6 +167,7 @@ class ClientCore:
         self.blocked, self.gates = self._dependencies.blocked, self._dependencies.gates
         self.keyed = Keyed(name, clock, self.requests, self.calls, self._end_stored)
         self._keys_asked = self.keyed.asked
+        self.lookups = Lookups(config.unsure_max, self.calls, self.requests, self._place)
         self._deadlines = deadlines.Deadlines(self.calls)
         self._tick_armed = False
         self.permit = Permit(lambda until: self.dispatcher.keep_at(self.leases.within, until))
@@ -398,6 +400,8 @@ class ClientCore:
             call.plan = held.lease.plan
         if call.depends:
             return []
+        if call.level == "atomic" and (meanwhile := self.lookups.hold(call, self.floor, now)) is not None:
+            return meanwhile if self._tick_armed else meanwhile + self._arm_tick(now)
         effects: Effects = []
         if call.retries is None:
             call.retries = held.lease.plan.retries
@@ -621,6 +625,8 @@ class ClientCore:
         seen = self.requests.store.floor
         if seen is not self.floor:
             self.floor = joined(self.floor, seen)
+        if self.lookups.waiting:  # only now: the calls are not told of what the floor has to have
+            effects += self.lookups.go_on(self.floor, now)
         if self.requests.unanswered.open and not self._tick_armed:
             effects += self._arm_tick(now)
         return effects
@@ -657,6 +663,7 @@ class ClientCore:
         self.windows.widen(now, self.permit.suspended > 0)
         self.dispatcher.note_owing(now)
         effects = [*self.requests.overdue(now), *self.recovery.probes(now), *self._let_in(now)]
+        effects += self.lookups.go_on(self.floor, now)  # one may have failed without a reply
         if self.requests.unanswered.open or self.calls:
             effects += self._arm_tick(now)
         elif any(self.dispatcher.silence.doubted.values()):  # nobody else would look before the next call

@@ -108,6 +108,7 @@ def _client(client: ClientProcess) -> dict[str, object]:
         "calls": list(core.calls),
         "calls that wait for others": core.blocked,
         "gates": core.gates.behind,
+        "calls that wait for lookups": core.lookups.waiting,
         "windows": core.windows.open,
         "placements under way": core.leases.placing,
         "requests": list(core.requests.unanswered.open),

@@ -1,0 +1,193 @@
+"""Atomic calls of a block that is unsure of many keys: which wait, for how long, and what they are told."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.client.blocks import DOUBTED_MAX, TOLD_MAX
+from cloudburst_runtime.client.calls import CancelCall
+from cloudburst_runtime.client.session import ClientSession
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.effects import PeerLost, Received, Unreached
+from cloudburst_runtime.messages import (
+    Call,
+    Due,
+    Failed,
+    Failure,
+    Get,
+    Members,
+    Place,
+    Put,
+    Result,
+    Ring,
+    Session,
+)
+from tests.blocks_world import part
+from tests.client_bench import Bench, messages, one, outcomes
+
+KEYS = [f"k{n}" for n in range(3 * DOUBTED_MAX)]
+CALLS = 20
+FIRST, OTHERS = [*range(1, TOLD_MAX + 1)], [*range(TOLD_MAX + 1, CALLS + 1)]
+
+
+class Scene(Bench):
+    """A client whose block has heard that all keys were published; the store lacks some."""
+
+    def __init__(self, keys: list[str] = KEYS, lacks: list[str] | None = None) -> None:
+        super().__init__()
+        self.replica = ReplicaCore(Config())
+        self.session = ClientSession("atomic")
+        self.gets: list[Get] = []
+        self.headers: dict[int, Any] = {}
+        self.hear(keys)
+        for req, key in enumerate(keys):
+            if key not in (lacks or ()):
+                self.replica.handle(Received("e9", Put(req, key, part(10, key))), 0.0)
+
+    def hear(self, keys: list[str]) -> None:
+        due = dict.fromkeys(keys, Due((10, "e9"), "t10"))
+        self.session.came_back(Result(0, 0, None, [], session=Session("atomic", due=due)), "c1.0")
+
+    def take(self, event):
+        effects = super().take(event)
+        self.gets += [get for _, get in messages(effects, Get)]
+        self.headers |= {call.header.number: call.header for _, call in messages(effects, Call)}
+        if messages(effects, Place) and self.serial:
+            effects += self.place(effects)
+        return effects
+
+    def map(self, target: str = "f", level: str = "atomic") -> None:
+        """All calls are made before there is a lease, as those of a new function are."""
+        made = [self.submit(n, target, level=level, session=self.session) for n in FIRST + OTHERS]
+        self.place(made[0])
+
+    def answer(self) -> None:
+        [reply] = self.replica.handle(Received("c1", self.gets.pop(0)), 0.0)
+        self.tell("node", reply.message)
+
+    def answer_all(self) -> int:
+        count = 0
+        while self.gets:
+            self.answer()
+            count += 1
+        return count
+
+    def told(self, numbers: list[int]) -> set[int]:
+        return {len(self.headers[number].session.due) for number in numbers}
+
+
+def test_the_first_calls_are_told_of_all_and_the_others_only_of_what_the_store_lacks():
+    scene = Scene(lacks=["k7"])
+    scene.map()
+    assert ([*scene.headers], scene.told(FIRST)) == (FIRST, {len(KEYS)})
+    assert scene.answer_all() == len(KEYS) // DOUBTED_MAX
+    assert [*scene.headers] == FIRST + OTHERS, "in their order"
+    assert all([*scene.headers[number].session.due] == ["k7"] for number in OTHERS)
+    assert not scene.core.lookups.waiting
+
+
+def test_their_floor_has_what_the_last_lookup_found():
+    scene = Scene()
+    scene.map()
+    scene.answer_all()
+    assert all(scene.headers[number].floor == {"node": scene.replica.seq} for number in OTHERS)
+
+
+def test_a_few_calls_have_no_values_fetched_before_they_are_sent():
+    scene = Scene()
+    scene.running(1, level="atomic", session=scene.session)
+    for number in FIRST[1:]:
+        scene.submit(number, level="atomic", session=scene.session)
+    assert ([*scene.headers], scene.gets) == (FIRST, [])
+
+
+@pytest.mark.parametrize(("keys", "level"), [(KEYS[: Config().unsure_max], "atomic"), (KEYS, "dsc")])
+def test_calls_that_are_told_of_little_do_not_wait(keys, level):
+    scene = Scene(keys)
+    scene.map(level=level)
+    assert (len(scene.headers), scene.gets) == (CALLS, [])
+
+
+def test_nor_do_those_from_another_host_where_the_values_would_have_to_travel():
+    scene = Scene()
+    scene.core.requests.store.plain = True
+    scene.map()
+    assert (len(scene.headers), scene.gets) == (CALLS, [])
+
+
+def test_all_are_sent_though_the_store_has_none_of_the_keys():
+    scene = Scene(lacks=KEYS)
+    scene.map()
+    scene.answer_all()
+    assert ([*scene.headers], scene.told(OTHERS)) == (FIRST + OTHERS, {len(KEYS)})
+
+
+def test_what_becomes_due_meanwhile_does_not_keep_them_waiting():
+    scene = Scene()
+    scene.map()
+    for turn in range(len(KEYS) // DOUBTED_MAX):
+        scene.hear([f"later{turn}-{n}" for n in range(2 * DOUBTED_MAX)])
+        scene.answer()
+    assert OTHERS[0] in scene.headers
+
+
+def test_a_lookup_that_fails_lets_calls_go_with_all_that_is_due():
+    scene = Scene()
+    scene.map()
+    scene.tell("node", Failed(scene.gets.pop().req, Failure("StorageError", "cannot be read")))
+    assert scene.told(OTHERS[:TOLD_MAX]) == {len(KEYS)}
+    scene.answer_all()
+    assert scene.told(OTHERS[TOLD_MAX:]) == {0}
+
+
+def test_so_does_one_that_cannot_be_sent():
+    scene = Scene()
+    scene.tell("node", Ring(1, Members(["node", "s2"]), 1, live=["node", "s2"], born=2))
+    scene.map()
+    scene.take(Unreached("s2", "too many open files"))
+    scene.tick()
+    assert scene.told(OTHERS[:TOLD_MAX]) == {len(KEYS)}
+
+
+def test_one_that_is_cancelled_while_it_waits_is_not_sent():
+    scene = Scene()
+    scene.map()
+    assert outcomes(scene.take(CancelCall(OTHERS[0]))) == [(OTHERS[0], "CallCancelled")]
+    scene.answer_all()
+    assert [*scene.headers] == FIRST + OTHERS[1:]
+
+
+def test_they_end_with_the_runtime():
+    scene = Scene()
+    scene.map()
+    assert outcomes(scene.take(PeerLost("node"))) == [(n, "RuntimeUnavailable") for n in FIRST + OTHERS]
+    scene.tick()
+    assert not scene.core.lookups.waiting
+
+
+def test_calls_within_another_block_wait_for_what_that_is_unsure_of():
+    scene = Scene()
+    scene.session = ClientSession("atomic").within(scene.session)
+    scene.map()
+    assert [*scene.headers] == FIRST
+    scene.answer_all()
+    assert scene.told(OTHERS) == {0}
+
+
+def test_those_of_another_session_pass():
+    scene = Scene()
+    scene.map()
+    one(scene.submit(CALLS + 1, level="atomic", session=ClientSession("atomic")), Call)
+
+
+def test_calls_of_a_dag_go_through_its_window_afterwards():
+    scene = Scene()
+    scene.map("wide")
+    scene.answer_all()
+    for number in FIRST + OTHERS:
+        assert outcomes(scene.result(number)) == [(number, "v")]
+    assert scene.told(OTHERS) == {0}
+    assert not scene.core.windows.open
