@@ -12,9 +12,10 @@ from functools import partial
 from itertools import islice
 from typing import Any, NamedTuple
 
-from cloudburst_nb.content import Knowing, content_of
+from cloudburst_nb.content import content_of
 from cloudburst_nb.records.difference import Tolerance, differences
 from cloudburst_nb.records.format import Called, Kept, KeptFailure, KeptStep
+from cloudburst_nb.records.knowing import Knowing
 from cloudburst_nb.records.outputs import plain
 from cloudburst_nb.records.record import Record
 from cloudburst_nb.records.replaying import Replayed, args_of, results_of

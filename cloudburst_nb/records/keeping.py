@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from cloudburst_nb.capturing import survey
-from cloudburst_nb.content import Content, Knowing, content_of, digest_of, pack_tree
+from cloudburst_nb.content import Content, content_of, digest_of, pack_tree
 from cloudburst_nb.records.folder import Log
 from cloudburst_nb.records.format import (
     INLINE_BYTES_MAX,
@@ -25,6 +25,7 @@ from cloudburst_nb.records.format import (
     KeptStep,
     Part,
 )
+from cloudburst_nb.records.knowing import Knowing
 from cloudburst_nb.records.showing import show
 from cloudburst_runtime.lattices import LWW, AnyLattice
 from cloudburst_runtime.lattices.layers import encodable
