@@ -51,6 +51,8 @@ BLOB_BYTES_MIN = 1024
 LONG_ITEMS_MIN = 32
 """What has so many items, or parts in all, is not looked into again for each that refers to it."""
 DEPTH_MAX = 100
+DEEP_MIN = 8
+"""So far down it may be the way there that has used the stack up, and not a hook: a graph takes none."""
 PARTS_MAX = 1_000_000
 """The most containers and objects of a tree, which has a part once for each way to it, and of a graph, which
 has it once. A value that is made of more is opaque."""
@@ -201,7 +203,9 @@ class Walk:
             return self._array(value)
         try:
             return self._other(value)
-        except Exception:  # it cannot be pickled, or one of its hooks fails
+        except Exception as error:  # it cannot be pickled, or one of its hooks fails
+            if isinstance(error, RecursionError) and len(self._above) >= DEEP_MIN:
+                raise TooLarge from None
             return self._opaque(value)
 
     def _list(self, value: list[Any]) -> Tree:

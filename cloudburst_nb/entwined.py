@@ -93,6 +93,11 @@ def is_link(tree: Tree) -> bool:
     return isinstance(tree, list) and tree[0] == "link"
 
 
+def may_have_links(packed: bytes) -> bool:
+    """Of a packed tree; if it has none, equal bytes are an equal content in any graph."""
+    return b"link" in packed
+
+
 def followed(tree: Tree, entries: list[Tree]) -> Tree:
     """The entry that a link stands for; any other tree as it is."""
     return entries[tree[1]] if is_link(tree) else tree

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import os
 import pickle
 import subprocess
@@ -225,6 +226,50 @@ def test_it_is_found_whatever_tells_the_others_apart(name: Any, tolerance: Toler
         for age in (0, 9)
     )
     assert told(old, new, tolerance) == [".others(an element).label[0]: 0 → 9"]
+
+
+@pytest.mark.parametrize("length", [3, 300])
+def test_those_with_arrays_are_paired_by_their_names_within_the_tolerance(length: int) -> None:
+    def made(noise: float) -> Node:
+        arrays = np.random.default_rng(0).random((8, length)) + noise
+        return ring(lambda root: {Node((array, f"n{n}"), root) for n, array in enumerate(arrays)})
+
+    mine, theirs = content_of(made(0.0)), content_of(made(1e-12))
+    blobs = mine.blobs.__getitem__, theirs.blobs.__getitem__
+    assert not [*differences(mine.tree, theirs.tree, Tolerance(absolute=1e-6), blobs)]
+    assert len([*differences(mine.tree, theirs.tree, EXACT, blobs)]) == 8
+
+
+def test_long_parts_that_are_as_they_were_are_not_gone_through(monkeypatch: pytest.MonkeyPatch) -> None:
+    def made(score: int) -> Node:
+        return ring(lambda root: [root, {f"word{n}": n for n in range(1000)}, score])
+
+    monkeypatch.setattr("cloudburst_nb.records.difference.show", shown := Mock(wraps=show))
+    assert told(made(1), made(2)) == [".others[2]: 1 → 2"]
+    assert shown.call_count == 2
+
+
+@pytest.mark.parametrize("length", [95, 500])
+def test_the_end_of_a_chain_counts_where_little_of_the_stack_is_left(length: int) -> None:
+    limit = sys.getrecursionlimit()
+    sys.setrecursionlimit(len(inspect.stack(0)) + 300)
+    try:
+        found = told(chain(length, 1), chain(length, 2))
+    finally:
+        sys.setrecursionlimit(limit)
+    assert [each[-12:] for each in found] == ["label: 1 → 2"]
+
+
+def test_a_hook_that_calls_itself_for_ever_makes_only_its_object_opaque() -> None:
+    class Endless:
+        def __getattr__(self, name: str) -> Any:
+            return self.missing
+
+        def __reduce__(self) -> Any:
+            return self.missing
+
+    tag, (first, second) = content_of([1, Endless()]).tree
+    assert (tag, first, second[0]) == ("list", 1, "opaque")
 
 
 def test_keys_with_one_content_are_all_compared() -> None:

@@ -6,6 +6,7 @@ compared with a tolerance, and then a whole number and a fraction may be the sam
 
 from __future__ import annotations
 
+import ast
 import math
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterator
@@ -13,8 +14,15 @@ from itertools import chain, product, zip_longest
 from typing import Any, NamedTuple, TypeAlias
 
 from cloudburst_nb.content import Tree, digest_of, pack_tree
-from cloudburst_nb.entwined import followed, is_link, opened
-from cloudburst_nb.records.showing import MISSING, SHOWN_CHARACTERS_MAX, SHOWN_PARTS_MAX, kind_name, show
+from cloudburst_nb.entwined import followed, is_link, may_have_links, opened
+from cloudburst_nb.records.showing import (
+    MISSING,
+    SHOWN_CHARACTERS_MAX,
+    SHOWN_PARTS_MAX,
+    are_contents,
+    kind_name,
+    show,
+)
 
 CONTEXT_CHARACTERS = 24
 PATH_CHARACTERS_MAX = 160
@@ -107,7 +115,9 @@ class _Comparison:
             return
         yield from self.between(roots[0], roots[1], path)
         while self._waiting:
-            yield from self._inside(*self._waiting.popleft())
+            old, new, path = self._waiting.popleft()
+            if may_have_links(packed := pack_tree(old)) or packed != pack_tree(new):
+                yield from self._inside(old, new, path)
 
     def between(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
         if is_link(old) or is_link(new):
@@ -190,7 +200,7 @@ class _Comparison:
                 return None if is_rough and isinstance(tree, float) else tree
             if _may_be_link(tree, entries):
                 return reach and self._outline(tree, entries, reach - 1, is_rough)
-            return [outlined(part) for part in tree]
+            return [outlined(part) for part in (tree[:3] if is_rough and _may_be_fractions(tree) else tree)]
 
         entry = followed(link, entries)
         if (key := (id(entry), reach, is_rough)) not in self._outlines:
@@ -231,7 +241,7 @@ class _Comparison:
     def _arrays(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
         if old[1:3] != new[1:3]:
             yield Difference(path, show(old), show(new))
-        elif _has_contents(old):
+        elif are_contents(old[1], old[3]):
             yield from self._sequences(["list", old[3]], ["list", new[3]], path)
         elif old[3] != new[3]:
             yield from self._elements(old, new, path)
@@ -239,21 +249,25 @@ class _Comparison:
     def _elements(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
         import numpy as np
 
-        found = [self._data(tree[3], which) for which, tree in enumerate((old, new))]
-        try:
-            mine, theirs = (np.frombuffer(data or b"", old[1]) for data in found)
-        except TypeError:  # a structured array: compared as a whole
-            found = [None]
-        if None in found:
+        mine, theirs = (_array_of(np, tree, self._data(tree[3], at)) for at, tree in enumerate((old, new)))
+        if mine is None or theirs is None:
             yield Difference(path, show(old), show(new))
+        else:
+            yield from self._fields(np, mine, theirs, path)
+
+    def _fields(self, np: Any, mine: Any, theirs: Any, path: str) -> Iterator[Difference]:
+        if mine.dtype.names is not None:
+            for name in mine.dtype.names:
+                yield from self._fields(np, mine[name], theirs[name], f"{path}[{name!r}]")
             return
+        shape, mine, theirs = list(mine.shape), mine.ravel(), theirs.ravel()
         apart = self._apart(np, mine, theirs)
         if apart.any():
-            yield _first_apart(np, mine, theirs, apart, old[2], path)
+            yield _first_apart(np, mine, theirs, apart, shape, path)
 
     def _apart(self, np: Any, mine: Any, theirs: Any) -> Any:
         same = mine == theirs
-        if mine.dtype.kind in "fc":
+        if mine.dtype.kind in "fcmM":
             same |= np.isnan(mine) & np.isnan(theirs)
         if self.tolerance and mine.dtype.kind in "fciu":
             wide = [each.astype(complex if mine.dtype.kind == "c" else float) for each in (mine, theirs)]
@@ -279,6 +293,19 @@ _WAYS: dict[str, Callable[[_Comparison, Tree, Tree, str], Iterator[Difference]]]
     "code": _Comparison._functions,
     "scalar": _Comparison._scalars,
 }
+
+
+def _array_of(np: Any, tree: Tree, data: bytes | None) -> Any:
+    """The array of a content; None if its data is not at hand, or its type cannot be read."""
+    _, dtype, shape, _ = tree
+    if data is None:
+        return None
+    try:
+        if dtype[0] in "[{(":  # it has fields, and is written as NumPy prints it
+            dtype = ast.literal_eval(dtype.replace("(numpy.record, ", "("))
+        return np.frombuffer(data, dtype).reshape(shape)
+    except (TypeError, ValueError, SyntaxError):
+        return None
 
 
 def _first_apart(np: Any, mine: Any, theirs: Any, apart: Any, shape: list[int], path: str) -> Difference:
@@ -314,15 +341,14 @@ def _alike(old: Tree, new: Tree) -> bool:
     return type(old) is type(new)
 
 
-def _has_contents(array: Tree) -> bool:
-    """Whether its data is a list of contents, not bytes or a blob: of objects, or of records with some."""
-    _, dtype, _, data = array
-    return isinstance(data, list) and (dtype == "|O" or [*map(type, data)] != [str, str, int])
-
-
 def _may_be_link(tree: list[Any], entries: list[Tree]) -> bool:
     """Of any list in a tree: also the elements of ``["link", 0]`` look like one."""
     return len(tree) == 2 and tree[0] == "link" and type(tree[1]) is int and 0 <= tree[1] < len(entries)
+
+
+def _may_be_fractions(tree: list[Any]) -> bool:
+    """Of any list in a tree: whether it looks like an array of them."""
+    return len(tree) == 4 and tree[0] == "array" and isinstance(tree[1], str) and tree[1][:2] in ("<f", "<c")
 
 
 def _only_in_each(old: list[Tree], new: list[Tree]) -> tuple[list[str], list[str]]:

@@ -88,7 +88,9 @@ def _shown_object(
 
 def _shown_leaf(tag: str, rest: list[Any]) -> str:
     if tag == "array":
-        return f"array of shape {tuple(rest[1])}, {_dtype(rest[0])}{_beginning(*rest)}"
+        shape, dtype, data = f"array of shape {tuple(rest[1])}", _dtype(rest[0]), _beginning(*rest)
+        is_cut = len(dtype) > SHOWN_CHARACTERS_MAX // 2  # of many fields: what follows would not be seen
+        return f"{shape}{data}, {dtype}" if is_cut else f"{shape}, {dtype}{data}"
     if tag in ("bytes", "bytearray"):
         data = rest[0]
         return repr(data) if isinstance(data, bytes) else f"{tag} of {data[2]:,}, {data[1][:8]}"
@@ -116,15 +118,20 @@ def _dtype(name: str) -> str:
 
 def _beginning(dtype: str, shape: list[int], data: Any) -> str:
     if not isinstance(data, bytes) or not data or len(shape) == 0:
-        return f", {data[1][:8]}" if isinstance(data, list) and data[:1] == ["blob"] else ""
+        return f", {data[1][:8]}" if isinstance(data, list) and not are_contents(dtype, data) else ""
     import numpy as np
 
     try:
         found = np.frombuffer(data, dtype)
-    except (TypeError, ValueError):
+    except (TypeError, ValueError, SyntaxError):  # it has fields
         return ""
     shown = ", ".join(sendable(str(part.item())) for part in found[:SHOWN_PARTS_MAX])
     return f": {shown}{', …' if len(found) > SHOWN_PARTS_MAX else ''}"
+
+
+def are_contents(dtype: str, data: Any) -> bool:
+    """Whether an array's data is a list of contents, not bytes or a blob: objects, or records with some."""
+    return isinstance(data, list) and (dtype == "|O" or [*map(type, data)] != [str, str, int])
 
 
 def kind_name(tree: Tree) -> str:

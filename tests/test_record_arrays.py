@@ -1,0 +1,94 @@
+"""Where two arrays differ whose elements have fields, as the nodes of a decision tree do, or are times."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+import pytest
+from sklearn.tree import DecisionTreeRegressor
+
+from cloudburst_nb.content import content_of
+from cloudburst_nb.records.difference import EXACT, Tolerance, differences
+from cloudburst_nb.records.showing import show
+
+FIELDS = [("flag", "u1"), ("weight", "f8")]
+KINDS = {
+    "packed": np.dtype(FIELDS),
+    "padded": np.dtype(FIELDS, align=True),
+    "big-endian": np.dtype(FIELDS).newbyteorder(">"),
+    "of a recarray": np.dtype((np.record, FIELDS)),
+    "titled": np.dtype([FIELDS[0], (("how heavy", "weight"), "f8")]),
+}
+CLOSE = Tolerance(absolute=1e-6)
+
+
+def told(old: Any, new: Any, tolerance: Tolerance = EXACT) -> list[str]:
+    mine, theirs = content_of(old), content_of(new)
+    blobs = mine.blobs.__getitem__, theirs.blobs.__getitem__
+    return [str(each) for each in differences(mine.tree, theirs.tree, tolerance, blobs)]
+
+
+def changed(dtype: Any, by: float, count: int = 3) -> tuple[Any, Any]:
+    old, new = np.zeros(count, dtype), np.zeros(count, dtype)
+    new["weight"][2] = by
+    return old, new
+
+
+@pytest.mark.parametrize("count", [3, 300])
+@pytest.mark.parametrize("kind", KINDS)
+def test_the_field_and_the_element_are_named(kind: str, count: int) -> None:
+    expected = f"['weight'][2]: 0.0 → 2.5 (1 of {count} elements differ, by at most 2.5)"
+    assert told(*changed(KINDS[kind], 2.5, count), CLOSE) == [expected]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_fields_are_compared_with_the_tolerance(kind: str) -> None:
+    assert told(*changed(KINDS[kind], 1e-9), CLOSE) == []
+    assert len(told(*changed(KINDS[kind], 1e-9))) == 1
+
+
+def test_fields_may_have_fields_and_shapes() -> None:
+    old, new = (np.zeros((2, 2), [("at", [("xy", "i2", (3,))]), ("name", "U2")]) for _ in range(2))
+    new["at"]["xy"][1, 0, 2], new["name"][0, 1] = 7, "b"
+    assert [each.partition(" (")[0] for each in told(old, new)] == [
+        "['at']['xy'][1, 0, 2]: 0 → 7",
+        "['name'][0, 1]:  → b",
+    ]
+
+
+def test_what_lies_between_fields_is_no_difference() -> None:
+    old, new = changed(KINDS["padded"], 0.0)
+    new.view("u1")[1] = 0xFF
+    assert told(old, new) == []
+
+
+def test_a_number_with_a_field_is_compared_whole() -> None:
+    dtype = np.dtype(("<i4", {"names": ["low"], "formats": ["<i2"], "itemsize": 4}))
+    assert len(told(np.array([1], "<i4").view(dtype), np.array([1 + 2**16], "<i4").view(dtype))) == 1
+
+
+def test_without_its_data_a_long_one_differs_as_a_whole() -> None:
+    old, new = (content_of(each).tree for each in changed(KINDS["padded"], 1.0, 300))
+    [difference] = differences(old, new)
+    assert difference.old != difference.new
+
+
+def test_a_decision_tree_that_has_changed() -> None:
+    def fitted(last: float) -> Any:
+        return DecisionTreeRegressor(random_state=0).fit(np.arange(4.0)[:, None], [0, 1, 2, last])
+
+    assert any("['impurity']" in each for each in told(fitted(3.0), fitted(3.5)))
+    assert told(fitted(3.0), fitted(3.0 + 1e-9), CLOSE) == []
+
+
+@pytest.mark.parametrize("unit", ["M8[D]", "m8[D]"])
+def test_a_time_that_is_missing_in_both_is_no_difference(unit: str) -> None:
+    [difference] = told(np.array(["NaT", 1], "O").astype(unit), np.array(["NaT", 2], "O").astype(unit))
+    assert difference.startswith("[1]: ")
+    assert difference.endswith("(1 of 2 elements differ)")
+
+
+@pytest.mark.parametrize("items", [["blob", 1], ["blob", "abc", 1]])
+def test_objects_that_look_like_a_blob_are_not_shown_as_one(items: list[Any]) -> None:
+    assert show(content_of(np.array(items, "O")).tree) == f"array of shape ({len(items)},), object"
