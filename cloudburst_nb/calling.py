@@ -374,10 +374,12 @@ class Caller(Connection):
         ----------
         level
             One of ``"lww" "dsrr" "sk" "mk" "dsc" "atomic"``, or a `Consistency`. At ``"atomic"`` what the
-            block gets is never a part of what one call has published: each key is read as it was when the
-            block first read it, and with it goes all that it was published with. The block's own calls
-            publish their writes all or none, and its puts are published at once, each by itself; from then
-            on the block reads those.
+            block's `get` gives is never a part of what one call has published: each key is read as it was
+            when the block first read it, and with it goes all that it was published with. The block's own
+            calls publish their writes all or none, and its puts are published at once, each by itself; from
+            then on the block reads those. At ``"atomic"`` and ``"dsrr"`` each call reads for itself, and may
+            find later values than the block or another call has: read what must go together by `get` alone,
+            or in one call or DAG.
 
         Returns
         -------
