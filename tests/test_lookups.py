@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from typing import Any
 
+import msgspec
 import pytest
 
 from cloudburst_runtime.anna.replica import ReplicaCore
-from cloudburst_runtime.client.blocks import DOUBTED_MAX, TOLD_MAX
+from cloudburst_runtime.client.blocks import DOUBTED_MAX
 from cloudburst_runtime.client.calls import CancelCall
+from cloudburst_runtime.client.lookups import TELLING_MS, TIMER, TOLD_TIMES
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import PeerLost, Received, Unreached
+from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer, Unreached
 from cloudburst_runtime.messages import (
     Call,
     Due,
@@ -26,10 +28,12 @@ from cloudburst_runtime.messages import (
     Session,
 )
 from tests.blocks_world import part
-from tests.client_bench import Bench, messages, one, outcomes
+from tests.client_bench import PLANS, Bench, messages, one, outcomes
 
 KEYS = [f"k{n}" for n in range(3 * DOUBTED_MAX)]
 CALLS = 20
+LOOKUPS = len(KEYS) // DOUBTED_MAX
+TOLD_MAX = TOLD_TIMES * Config().unsure_max // len(KEYS)
 FIRST, OTHERS = [*range(1, TOLD_MAX + 1)], [*range(TOLD_MAX + 1, CALLS + 1)]
 
 
@@ -42,6 +46,7 @@ class Scene(Bench):
         self.session = ClientSession("atomic")
         self.gets: list[Get] = []
         self.headers: dict[int, Any] = {}
+        self.due: float | None = None
         self.hear(keys)
         for req, key in enumerate(keys):
             if key not in (lacks or ()):
@@ -55,13 +60,16 @@ class Scene(Bench):
         effects = super().take(event)
         self.gets += [get for _, get in messages(effects, Get)]
         self.headers |= {call.header.number: call.header for _, call in messages(effects, Call)}
+        for effect in effects:
+            if isinstance(effect, SetTimer) and effect.key == TIMER:
+                self.due = effect.due
         if messages(effects, Place) and self.serial:
             effects += self.place(effects)
         return effects
 
-    def map(self, target: str = "f", level: str = "atomic") -> None:
+    def map(self, target: str = "f", level: str = "atomic", **options: Any) -> None:
         """All calls are made before there is a lease, as those of a new function are."""
-        made = [self.submit(n, target, level=level, session=self.session) for n in FIRST + OTHERS]
+        made = [self.submit(n, target, level=level, session=self.session, **options) for n in FIRST + OTHERS]
         self.place(made[0])
 
     def answer(self) -> None:
@@ -75,6 +83,12 @@ class Scene(Bench):
             count += 1
         return count
 
+    def ring(self) -> None:
+        """The timer of the lookups goes off."""
+        assert self.due is not None
+        self.now, self.due = self.due, None
+        self.take(Timer(TIMER))
+
     def told(self, numbers: list[int]) -> set[int]:
         return {len(self.headers[number].session.due) for number in numbers}
 
@@ -83,7 +97,7 @@ def test_the_first_calls_are_told_of_all_and_the_others_only_of_what_the_store_l
     scene = Scene(lacks=["k7"])
     scene.map()
     assert ([*scene.headers], scene.told(FIRST)) == (FIRST, {len(KEYS)})
-    assert scene.answer_all() == len(KEYS) // DOUBTED_MAX
+    assert scene.answer_all() == LOOKUPS
     assert [*scene.headers] == FIRST + OTHERS, "in their order"
     assert all([*scene.headers[number].session.due] == ["k7"] for number in OTHERS)
     assert not scene.core.lookups.waiting
@@ -121,26 +135,52 @@ def test_nor_do_those_from_another_host_where_the_values_would_have_to_travel():
 def test_all_are_sent_though_the_store_has_none_of_the_keys():
     scene = Scene(lacks=KEYS)
     scene.map()
-    scene.answer_all()
+    assert scene.answer_all() == LOOKUPS, "none waits a second time"
     assert ([*scene.headers], scene.told(OTHERS)) == (FIRST + OTHERS, {len(KEYS)})
 
 
 def test_what_becomes_due_meanwhile_does_not_keep_them_waiting():
     scene = Scene()
     scene.map()
-    for turn in range(len(KEYS) // DOUBTED_MAX):
+    for turn in range(LOOKUPS):
         scene.hear([f"later{turn}-{n}" for n in range(2 * DOUBTED_MAX)])
         scene.answer()
-    assert OTHERS[0] in scene.headers
+    assert [*scene.headers] == FIRST + OTHERS
 
 
-def test_a_lookup_that_fails_lets_calls_go_with_all_that_is_due():
+def test_they_do_not_wait_for_more_lookups_once_few_keys_are_left():
+    scene = Scene(KEYS[: DOUBTED_MAX + 5])
+    scene.map()
+    assert (scene.answer_all(), scene.told([CALLS])) == (1, {5})
+
+
+def test_they_wait_no_longer_than_it_would_take_to_tell_them():
+    """The values may be large, and on a disk."""
     scene = Scene()
     scene.map()
-    scene.tell("node", Failed(scene.gets.pop().req, Failure("StorageError", "cannot be read")))
-    assert scene.told(OTHERS[:TOLD_MAX]) == {len(KEYS)}
+    scene.ring()
+    assert [*scene.headers] == FIRST, "more have joined the first that waited"
+    scene.ring()
+    assert scene.now == pytest.approx(len(OTHERS) * len(KEYS) * TELLING_MS)
+    assert ([*scene.headers], scene.told(OTHERS), scene.due) == (FIRST + OTHERS, {len(KEYS)}, None)
+    assert scene.answer_all() == 1
+
+
+def test_after_a_wait_some_go_at_once_again():
+    scene = Scene(lacks=KEYS)
+    scene.map()
     scene.answer_all()
-    assert scene.told(OTHERS[TOLD_MAX:]) == {0}
+    for number in range(CALLS + 1, 2 * CALLS):
+        scene.submit(number, level="atomic", session=scene.session)
+    assert len(scene.headers) == CALLS + TOLD_MAX
+
+
+def test_lookups_that_fail_let_them_go_with_all_that_is_due():
+    scene = Scene()
+    scene.map()
+    for _ in range(LOOKUPS):
+        scene.tell("node", Failed(scene.gets.pop().req, Failure("StorageError", "cannot be read")))
+    assert (scene.told(OTHERS), scene.gets) == ({len(KEYS)}, [])
 
 
 def test_so_does_one_that_cannot_be_sent():
@@ -148,8 +188,23 @@ def test_so_does_one_that_cannot_be_sent():
     scene.tell("node", Ring(1, Members(["node", "s2"]), 1, live=["node", "s2"], born=2))
     scene.map()
     scene.take(Unreached("s2", "too many open files"))
-    scene.tick()
-    assert scene.told(OTHERS[:TOLD_MAX]) == {len(KEYS)}
+    scene.ring()
+    scene.ring()
+    assert scene.told(OTHERS) == {len(KEYS)}
+
+
+@pytest.mark.parametrize("options", [{"urgent": True}, {"attempt": 1}])
+def test_urgent_calls_and_further_attempts_do_not_wait(options):
+    scene = Scene()
+    scene.map(**options)
+    assert (len(scene.headers), scene.gets) == (CALLS, [])
+
+
+def test_nor_do_those_of_an_instance_which_later_ones_would_pass(monkeypatch):
+    monkeypatch.setitem(PLANS, "f", msgspec.structs.replace(PLANS["f"], stateful=True))
+    scene = Scene()
+    scene.map()
+    assert ([*scene.headers], scene.gets) == (FIRST + OTHERS, [])
 
 
 def test_one_that_is_cancelled_while_it_waits_is_not_sent():
@@ -164,7 +219,8 @@ def test_they_end_with_the_runtime():
     scene = Scene()
     scene.map()
     assert outcomes(scene.take(PeerLost("node"))) == [(n, "RuntimeUnavailable") for n in FIRST + OTHERS]
-    scene.tick()
+    scene.ring()
+    scene.ring()
     assert not scene.core.lookups.waiting
 
 

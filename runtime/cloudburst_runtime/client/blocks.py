@@ -29,9 +29,6 @@ calls have ended, all that may not be in the store yet."""
 DOUBTED_MAX = 256
 """Keys that are looked up at once."""
 
-TOLD_MAX = 4
-"""So many calls in a row are told of many unsure keys; then all of these are looked up first (`lookups`)."""
-
 PLAIN = ""
 """Stands in a `Due` for the transaction of what none has written."""
 
@@ -45,6 +42,8 @@ class Block:
         What keys are to be read at least at.
     kept
         What was read, or written last.
+    doubts
+        Whether keys are being looked up.
 
     Examples
     --------
@@ -66,9 +65,7 @@ class Block:
         self._after: dict[str, Due] = {}
         self._unsure: dict[str, None] = {}
         """The keys that may not be in the store yet as they are due."""
-        self._doubts = False
-        self._told = self._to_review = 0
-        """How many calls were told of many of these; how many of them are still to be looked up."""
+        self.doubts = False
         self._whole: dict[Order, None] = {}
         """Transactions of which all is due, and nothing was read as it was before."""
 
@@ -154,30 +151,21 @@ class Block:
         no less than the client has seen (its *floor*); so it need not be told of all that a block wrote."""
         return ((key, self.due[key]) for key in self._unsure)
 
+    @property
+    def unsure_count(self) -> int:
+        """How many keys are `unsure`."""
+        return len(self._unsure)
+
     def doubt(self, unsure_max: int) -> list[str]:
         """If more than so many are `unsure`, keys to look up in the store; none until these are `settled`."""
-        if self._doubts or len(self._unsure) <= unsure_max:
+        if self.doubts or len(self._unsure) <= unsure_max:
             return []
-        self._doubts = True
+        self.doubts = True
         return list(islice(self._unsure, DOUBTED_MAX))
 
-    def begins_review(self, unsure_max: int) -> bool:
-        """One more call is to be told what is `unsure`: whether all of that is to be looked up before."""
-        self._told = self._told + 1 if len(self._unsure) > unsure_max else 0
-        if self._told <= TOLD_MAX:
-            return False
-        self._told, self._to_review = 0, len(self._unsure)
-        return True
-
-    def is_under_review(self, unsure_max: int) -> bool:
-        """Whether more than so many are still `unsure`, and not all have had their turn since that began."""
-        return self._to_review > 0 and len(self._unsure) > unsure_max
-
-    def settled(self, found: list[tuple[str, Entry]]) -> None:
-        """The store has this of the keys that were doubted, and the client's floor has it now; nothing if it
-        could not say, which ends a review."""
-        self._doubts = False
-        self._to_review = self._to_review - len(found) if found else 0
+    def settled(self, found: Iterable[tuple[str, Entry]]) -> None:
+        """The store has this of the keys that were doubted, and the client's floor has it now."""
+        self.doubts = False
         for key, entry in found:
             if key in self._unsure:
                 del self._unsure[key]

@@ -25,7 +25,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from cloudburst_runtime.client import deadlines, gates, relief, silence, volleys, windows
+from cloudburst_runtime.client import deadlines, gates, lookups, relief, silence, volleys, windows
 from cloudburst_runtime.client.awaiting import Awaiting
 from cloudburst_runtime.client.blocks import DUE_MAX, Block
 from cloudburst_runtime.client.calls import (
@@ -54,7 +54,6 @@ from cloudburst_runtime.client.inlining import Missed, Permit, summons
 from cloudburst_runtime.client.keyed import Keyed
 from cloudburst_runtime.client.leases import Leases, note_unasked
 from cloudburst_runtime.client.legs import Legs
-from cloudburst_runtime.client.lookups import Lookups
 from cloudburst_runtime.client.parts import as_it_is
 from cloudburst_runtime.client.placing import Placing
 from cloudburst_runtime.client.recovery import LOST_TIMER, WIDEN_TIMER, Recovery, unavailable
@@ -167,7 +166,7 @@ class ClientCore:
         self.blocked, self.gates = self._dependencies.blocked, self._dependencies.gates
         self.keyed = Keyed(name, clock, self.requests, self.calls, self._end_stored)
         self._keys_asked = self.keyed.asked
-        self.lookups = Lookups(config.unsure_max, self.calls, self.requests, self._place)
+        self.lookups = lookups.Lookups(config.unsure_max, self.calls, self.requests, self._place)
         self._deadlines = deadlines.Deadlines(self.calls)
         self._tick_armed = False
         self.permit = Permit(lambda until: self.dispatcher.keep_at(self.leases.within, until))
@@ -205,6 +204,7 @@ class ClientCore:
             windows.TIMER: self._let_in,
             gates.TIMER: self.gates.go_on,
             gates.WATCH_TIMER: self.gates.force,
+            lookups.TIMER: lambda now: self.lookups.on_timer(self.floor, now),
             relief.TIMER: self.relief.look,
             relief.RECLAIM_TIMER: self.relief.relieve,
             silence.TIMER: self._on_silence,
@@ -401,7 +401,7 @@ class ClientCore:
         if call.depends:
             return []
         if call.level == "atomic" and (meanwhile := self.lookups.hold(call, self.floor, now)) is not None:
-            return meanwhile if self._tick_armed else meanwhile + self._arm_tick(now)
+            return meanwhile
         effects: Effects = []
         if call.retries is None:
             call.retries = held.lease.plan.retries
@@ -663,7 +663,6 @@ class ClientCore:
         self.windows.widen(now, self.permit.suspended > 0)
         self.dispatcher.note_owing(now)
         effects = [*self.requests.overdue(now), *self.recovery.probes(now), *self._let_in(now)]
-        effects += self.lookups.go_on(self.floor, now)  # one may have failed without a reply
         if self.requests.unanswered.open or self.calls:
             effects += self._arm_tick(now)
         elif any(self.dispatcher.silence.doubted.values()):  # nobody else would look before the next call
