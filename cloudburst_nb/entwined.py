@@ -94,7 +94,7 @@ def is_link(tree: Tree) -> bool:
 
 
 def may_have_links(packed: bytes) -> bool:
-    """Of a packed tree; if it has none, equal bytes are an equal content in any graph."""
+    """False only if a packed tree has no link: then equal bytes are an equal content in any graph."""
     return b"link" in packed
 
 

@@ -17,7 +17,7 @@ KINDS = {
     "packed": np.dtype(FIELDS),
     "padded": np.dtype(FIELDS, align=True),
     "big-endian": np.dtype(FIELDS).newbyteorder(">"),
-    "of a recarray": np.dtype((np.record, FIELDS)),
+    "of numpy.record": np.dtype((np.record, FIELDS)),
     "titled": np.dtype([FIELDS[0], (("how heavy", "weight"), "f8")]),
 }
 CLOSE = Tolerance(absolute=1e-6)
@@ -61,6 +61,26 @@ def test_what_lies_between_fields_is_no_difference() -> None:
     old, new = changed(KINDS["padded"], 0.0)
     new.view("u1")[1] = 0xFF
     assert told(old, new) == []
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_short_one_is_shown_with_its_elements(kind: str) -> None:
+    assert ": (0, 0.0), (0, 0.0), (0, 2.5)" in show(content_of(changed(KINDS[kind], 2.5)[1]).tree)
+
+
+@pytest.mark.parametrize("dtype", ["i8", "u8", [("id", "i8")]])
+def test_large_whole_numbers_are_not_their_neighbours(dtype: Any) -> None:
+    old, new = (np.array([0, number]).astype(dtype) for number in (2**60, 2**60 + 100))
+    [difference] = told(old, new, CLOSE)
+    assert difference.endswith("by at most 100)")
+    assert told(old, new, Tolerance(absolute=100)) == []
+
+
+@pytest.mark.parametrize("dtype", ["i1", "i8"])
+def test_the_distance_of_whole_numbers_does_not_overflow(dtype: str) -> None:
+    least, most = np.iinfo(dtype).min, np.iinfo(dtype).max
+    [difference] = told(np.array([least, -1], dtype), np.array([most, 1], dtype), Tolerance(absolute=2))
+    assert difference.endswith(f"(1 of 2 elements differ, by at most {most - least:.3g})")
 
 
 def test_a_number_with_a_field_is_compared_whole() -> None:

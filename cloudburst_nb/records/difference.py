@@ -6,7 +6,6 @@ compared with a tolerance, and then a whole number and a fraction may be the sam
 
 from __future__ import annotations
 
-import ast
 import math
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterator
@@ -20,6 +19,7 @@ from cloudburst_nb.records.showing import (
     SHOWN_CHARACTERS_MAX,
     SHOWN_PARTS_MAX,
     are_contents,
+    array_of,
     kind_name,
     show,
 )
@@ -116,6 +116,7 @@ class _Comparison:
         yield from self.between(roots[0], roots[1], path)
         while self._waiting:
             old, new, path = self._waiting.popleft()
+            # one that is as it was, and leads nowhere, may have millions of items
             if may_have_links(packed := pack_tree(old)) or packed != pack_tree(new):
                 yield from self._inside(old, new, path)
 
@@ -249,7 +250,9 @@ class _Comparison:
     def _elements(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
         import numpy as np
 
-        mine, theirs = (_array_of(np, tree, self._data(tree[3], at)) for at, tree in enumerate((old, new)))
+        mine, theirs = (
+            array_of(old[1], old[2], self._data(tree[3], at)) for at, tree in enumerate((old, new))
+        )
         if mine is None or theirs is None:
             yield Difference(path, show(old), show(new))
         else:
@@ -273,7 +276,7 @@ class _Comparison:
             wide = [each.astype(complex if mine.dtype.kind == "c" else float) for each in (mine, theirs)]
             with np.errstate(invalid="ignore"):
                 limit = self.tolerance.absolute + self.tolerance.relative * np.maximum(*map(np.abs, wide))
-                same |= (np.abs(wide[0] - wide[1]) <= limit) & np.isfinite(limit)
+                same |= (_distance(np, mine, theirs) <= limit) & np.isfinite(limit)
         return ~same
 
     def _data(self, data: Any, which: int) -> bytes | None:
@@ -295,19 +298,6 @@ _WAYS: dict[str, Callable[[_Comparison, Tree, Tree, str], Iterator[Difference]]]
 }
 
 
-def _array_of(np: Any, tree: Tree, data: bytes | None) -> Any:
-    """The array of a content; None if its data is not at hand, or its type cannot be read."""
-    _, dtype, shape, _ = tree
-    if data is None:
-        return None
-    try:
-        if dtype[0] in "[{(":  # it has fields, and is written as NumPy prints it
-            dtype = ast.literal_eval(dtype.replace("(numpy.record, ", "("))
-        return np.frombuffer(data, dtype).reshape(shape)
-    except (TypeError, ValueError, SyntaxError):
-        return None
-
-
 def _first_apart(np: Any, mine: Any, theirs: Any, apart: Any, shape: list[int], path: str) -> Difference:
     """The first element that differs, and how many do."""
     first = int(np.flatnonzero(apart)[0])
@@ -317,11 +307,19 @@ def _first_apart(np: Any, mine: Any, theirs: Any, apart: Any, shape: list[int], 
     return Difference(f"{path}{place}", str(mine[first].item()), f"{theirs[first].item()}{told}")
 
 
+def _distance(np: Any, mine: Any, theirs: Any) -> Any:
+    """Element by element; as floats, whole numbers beyond 2**53 would be their neighbours too."""
+    if mine.dtype.kind in "iu":
+        return np.maximum(mine, theirs).astype("u8") - np.minimum(mine, theirs).astype("u8")
+    wide = complex if mine.dtype.kind == "c" else float
+    return np.abs(mine.astype(wide) - theirs.astype(wide))
+
+
 def _most(np: Any, mine: Any, theirs: Any) -> str:
     if mine.dtype.kind not in "fiu":
         return ""
     with np.errstate(all="ignore"):
-        return f", by at most {float(np.nanmax(np.abs(mine.astype(float) - theirs.astype(float)))):.3g}"
+        return f", by at most {float(np.nanmax(_distance(np, mine, theirs))):.3g}"
 
 
 def _number(tree: Tree) -> float | None:

@@ -5,6 +5,7 @@ Law: a content in (`content`), text out, bounded in length and depth.
 
 from __future__ import annotations
 
+import ast
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -89,8 +90,8 @@ def _shown_object(
 def _shown_leaf(tag: str, rest: list[Any]) -> str:
     if tag == "array":
         shape, dtype, data = f"array of shape {tuple(rest[1])}", _dtype(rest[0]), _beginning(*rest)
-        is_cut = len(dtype) > SHOWN_CHARACTERS_MAX // 2  # of many fields: what follows would not be seen
-        return f"{shape}{data}, {dtype}" if is_cut else f"{shape}, {dtype}{data}"
+        is_long = len(dtype) > SHOWN_CHARACTERS_MAX // 2  # of many fields: what follows would be cut off
+        return f"{shape}{data}, {dtype}" if is_long else f"{shape}, {dtype}{data}"
     if tag in ("bytes", "bytearray"):
         data = rest[0]
         return repr(data) if isinstance(data, bytes) else f"{tag} of {data[2]:,}, {data[1][:8]}"
@@ -119,14 +120,25 @@ def _dtype(name: str) -> str:
 def _beginning(dtype: str, shape: list[int], data: Any) -> str:
     if not isinstance(data, bytes) or not data or len(shape) == 0:
         return f", {data[1][:8]}" if isinstance(data, list) and not are_contents(dtype, data) else ""
-    import numpy as np
-
-    try:
-        found = np.frombuffer(data, dtype)
-    except (TypeError, ValueError, SyntaxError):  # it has fields
+    found = array_of(dtype, [-1], data)
+    if found is None:
         return ""
     shown = ", ".join(sendable(str(part.item())) for part in found[:SHOWN_PARTS_MAX])
     return f": {shown}{', …' if len(found) > SHOWN_PARTS_MAX else ''}"
+
+
+def array_of(dtype: str, shape: list[int], data: bytes | None) -> Any:
+    """The array of a content; None if its data is not at hand, or its type cannot be read."""
+    import numpy as np
+
+    if data is None:
+        return None
+    try:
+        if dtype[0] in "[{(":  # it has fields, and is written as NumPy prints it
+            dtype = ast.literal_eval(dtype.replace("(numpy.record, ", "("))
+        return np.frombuffer(data, dtype).reshape(shape)
+    except (TypeError, ValueError, SyntaxError):
+        return None
 
 
 def are_contents(dtype: str, data: Any) -> bool:
