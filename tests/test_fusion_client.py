@@ -11,7 +11,7 @@ import pytest
 from cloudburst_runtime.anna.sessions import packed_seen
 from cloudburst_runtime.client import volleys
 from cloudburst_runtime.client.calls import Held, OwnedCall, SendNow, SubmitAll
-from cloudburst_runtime.client.fusing import Fusing
+from cloudburst_runtime.client.fusing import CALLS_MAX, CHAIN_CALLS_MAX, Fusing
 from cloudburst_runtime.client.pasts import NO_PAST
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
@@ -46,6 +46,7 @@ from tests.test_fusion import LARGE, holed, plan_of
 from tests.together_bench import tasks_in
 
 WIDE = msgspec.structs.replace(clients.PLANS["wide"], fusible=True)
+CHAIN = [(0, 1), (1, 2), (2, 3), (3, 4)]
 QUICK = [Step(node, "e1", 0.0, 0.0, 0.1) for node in range(5)]
 SLOW = [*QUICK[:4], Step(4, "e1", 0.0, 0.0, 5.0)]
 
@@ -260,6 +261,20 @@ def test_mistakes_long_ago_count_no_more(client: clients.Bench, right: int, is_f
         short(client, number)
     assert costs[0] < costs[-1]
     assert mistake_costs() == (costs[0] if is_forgiven else costs[-1])
+
+
+@pytest.mark.parametrize(("edges", "fused"), [(WIDE.edges, 99 - CALLS_MAX), (CHAIN, 99 - CHAIN_CALLS_MAX)])
+def test_a_chain_of_which_one_call_in_a_hundred_is_slow_is_mostly_one_task(
+    client: clients.Bench, edges: list[tuple[int, int]], fused: int
+) -> None:
+    clients.PLANS["wide"] = msgspec.structs.replace(WIDE, edges=edges)  # the fixture puts it back
+    settle(client)
+    for first in range(100, 800, 100):
+        client.submit(first, "wide")
+        answer(client, first, SLOW[:2], given={0: encode("a's")})
+        answer(client, first, attempt=1)
+        plans = [plans_called(short(client, number)) for number in range(first + 1, first + 100)]
+    assert plans.count([-5]) == fused + 1, "the rest of the slow one was short, and counts"
 
 
 def short(client: clients.Bench, number: int) -> list[Any]:

@@ -25,6 +25,8 @@ from cloudburst_runtime.values import Numbers, Value, encode
 
 CALLS_MAX = 64
 """After how many short calls in a row a DAG is fused at the latest, however often that was a mistake."""
+CHAIN_CALLS_MAX = 12
+"""The same of a chain. Its functions wait for each other anyway: a mistake costs one more trip, no more."""
 FORGIVEN = 256
 """After so many, earlier mistakes count no more: on a busy host any call may be held up now and then."""
 NO_ARGS, NO_NUMBERS = encode(((), {})), encode({})
@@ -36,10 +38,10 @@ class Streak:
     Below zero, so many are owed for a mistake before they count.
     """
 
-    __slots__ = ("_at_first", "needed", "short")
+    __slots__ = ("_at_first", "_most", "needed", "short")
 
-    def __init__(self, needed: int) -> None:
-        self.short, self.needed, self._at_first = 0, needed, needed
+    def __init__(self, needed: int, most: int = CALLS_MAX) -> None:
+        self.short, self.needed, self._at_first, self._most = 0, needed, needed, most
 
     def is_long_enough(self, places: list[PeerName], warmths: Warmths | None) -> bool:
         """Whether calls stay on one of these executors, which none has to load a slow function for."""
@@ -48,7 +50,7 @@ class Streak:
     def end(self, was_mistake: bool) -> None:
         """A call took long. If it was a mistake to fuse it, that is less likely from now on."""
         needed = self._at_first if self.short >= FORGIVEN else self.needed
-        self.short, self.needed = 0, min(2 * max(1, needed), CALLS_MAX) if was_mistake else needed
+        self.short, self.needed = 0, min(2 * max(1, needed), self._most) if was_mistake else needed
 
 
 class Fusing:
@@ -94,7 +96,8 @@ class Fusing:
         places = held.for_all()
         steps = config.fuse_branched_steps if config.fuse_after and not held.topology.is_chain else 0
         needed = max(config.fuse_after, min(steps // len(lease.placement), CALLS_MAX))
-        streak = streaks.setdefault(lease.plan.number, Streak(needed))
+        most = max(needed, CHAIN_CALLS_MAX) if held.topology.is_chain else CALLS_MAX
+        streak = streaks.setdefault(lease.plan.number, Streak(needed, most))
         return cls(held, places, config, streak) if places else None
 
     def note(self, result: Result) -> None:
