@@ -83,6 +83,21 @@ def test_the_distance_of_whole_numbers_does_not_overflow(dtype: str) -> None:
     assert difference.endswith(f"(1 of 2 elements differ, by at most {most - least:.3g})")
 
 
+@pytest.mark.parametrize("field", ["p", "q", "r"])
+def test_packed_fields_within_aligned_ones_are_not_taken_for_padding(field: str) -> None:
+    inner = np.dtype([("p", "u1"), ("q", "u2"), ("r", "u1")])
+    old, new = (np.zeros(2, np.dtype([("x", "f8"), ("a", inner), ("z", "u1")], align=True)) for _ in range(2))
+    new["a"][field][1] = 1
+    [difference] = told(old, new)
+    assert difference.startswith("array of shape (2,)")
+
+
+def test_long_floats_keep_their_digits() -> None:
+    one = np.ones(1, np.longdouble)
+    step = np.finfo(np.longdouble).eps
+    assert len(told(one, one + step, Tolerance(absolute=float(step) / 2))) == 1
+
+
 def test_a_number_with_a_field_is_compared_whole() -> None:
     dtype = np.dtype(("<i4", {"names": ["low"], "formats": ["<i2"], "itemsize": 4}))
     assert len(told(np.array([1], "<i4").view(dtype), np.array([1 + 2**16], "<i4").view(dtype))) == 1

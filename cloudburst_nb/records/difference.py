@@ -273,9 +273,9 @@ class _Comparison:
         if mine.dtype.kind in "fcmM":
             same |= np.isnan(mine) & np.isnan(theirs)
         if self.tolerance and mine.dtype.kind in "fciu":
-            wide = [each.astype(complex if mine.dtype.kind == "c" else float) for each in (mine, theirs)]
             with np.errstate(invalid="ignore"):
-                limit = self.tolerance.absolute + self.tolerance.relative * np.maximum(*map(np.abs, wide))
+                larger = np.maximum(np.abs(_wide(np, mine)), np.abs(_wide(np, theirs)))
+                limit = self.tolerance.absolute + self.tolerance.relative * larger
                 same |= (_distance(np, mine, theirs) <= limit) & np.isfinite(limit)
         return ~same
 
@@ -311,8 +311,12 @@ def _distance(np: Any, mine: Any, theirs: Any) -> Any:
     """Element by element; as floats, whole numbers beyond 2**53 would be their neighbours too."""
     if mine.dtype.kind in "iu":
         return np.maximum(mine, theirs).astype("u8") - np.minimum(mine, theirs).astype("u8")
-    wide = complex if mine.dtype.kind == "c" else float
-    return np.abs(mine.astype(wide) - theirs.astype(wide))
+    return np.abs(_wide(np, mine) - _wide(np, theirs))
+
+
+def _wide(np: Any, numbers: Any) -> Any:
+    """As fractions of 64 bits at least."""
+    return numbers.astype(np.result_type(numbers.dtype, float), copy=False)
 
 
 def _most(np: Any, mine: Any, theirs: Any) -> str:

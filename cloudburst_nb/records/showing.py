@@ -136,9 +136,13 @@ def array_of(dtype: str, shape: list[int], data: bytes | None) -> Any:
     try:
         if dtype[0] in "[{(":  # it has fields, and is written as NumPy prints it
             dtype = ast.literal_eval(dtype.replace("(numpy.record, ", "("))
-        return np.frombuffer(data, dtype).reshape(shape)
+        found = np.frombuffer(data, dtype).reshape(shape)
     except (TypeError, ValueError, SyntaxError):
         return None
+    # Of fields within aligned ones the text does not say where they lie.
+    names = found.dtype.names or ()
+    is_vague = found.dtype.isalignedstruct and any(found[name].dtype.names for name in names)
+    return None if is_vague else found
 
 
 def are_contents(dtype: str, data: Any) -> bool:
