@@ -15,8 +15,10 @@ from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer, Unreached
 from cloudburst_runtime.messages import (
+    Args,
     Call,
     Due,
+    Entry,
     Failed,
     Failure,
     Get,
@@ -27,6 +29,7 @@ from cloudburst_runtime.messages import (
     Ring,
     Session,
 )
+from cloudburst_runtime.values import encode
 from tests.blocks_world import part
 from tests.client_bench import PLANS, Bench, messages, one, outcomes
 
@@ -48,9 +51,11 @@ class Scene(Bench):
         self.headers: dict[int, Any] = {}
         self.due: float | None = None
         self.hear(keys)
+        self.store([key for key in keys if key not in (lacks or ())])
+
+    def store(self, keys: list[str]) -> None:
         for req, key in enumerate(keys):
-            if key not in (lacks or ()):
-                self.replica.handle(Received("e9", Put(req, key, part(10, key))), 0.0)
+            self.replica.handle(Received("e9", Put(req, key, part(10, key))), 0.0)
 
     def hear(self, keys: list[str]) -> None:
         due = dict.fromkeys(keys, Due((10, "e9"), "t10"))
@@ -89,6 +94,11 @@ class Scene(Bench):
         self.now, self.due = self.due, None
         self.take(Timer(TIMER))
 
+    def wait(self) -> None:
+        """The store does not answer, until nobody waits for that."""
+        while self.due is not None:
+            self.ring()
+
     def told(self, numbers: list[int]) -> set[int]:
         return {len(self.headers[number].session.due) for number in numbers}
 
@@ -122,7 +132,9 @@ def test_a_few_calls_have_no_values_fetched_before_they_are_sent():
 def test_calls_that_are_told_of_little_do_not_wait(keys, level):
     scene = Scene(keys)
     scene.map(level=level)
-    assert (len(scene.headers), scene.gets) == (CALLS, [])
+    for number in range(CALLS + 1, 2 * TOLD_TIMES + 1):
+        scene.submit(number, level=level, session=scene.session)
+    assert (len(scene.headers), scene.gets, scene.due) == (2 * TOLD_TIMES, [], None)
 
 
 def test_nor_do_those_from_another_host_where_the_values_would_have_to_travel():
@@ -139,12 +151,42 @@ def test_all_are_sent_though_the_store_has_none_of_the_keys():
     assert ([*scene.headers], scene.told(OTHERS)) == (FIRST + OTHERS, {len(KEYS)})
 
 
-def test_what_becomes_due_meanwhile_does_not_keep_them_waiting():
+def test_what_the_store_lacks_makes_no_later_call_wait():
+    scene = Scene(lacks=KEYS)
+    scene.map()
+    scene.answer_all()
+    for number in range(CALLS + 1, 2 * CALLS + 1):
+        scene.submit(number, level="atomic", session=scene.session)
+    assert (len(scene.headers), scene.gets) == (2 * CALLS, [])
+
+
+def test_a_key_counts_as_looked_up_until_more_is_due_of_it():
+    scene = Scene(lacks=KEYS)
+    scene.map()
+    scene.answer_all()
+    block = scene.session.blocks[0]
+    block.excuse("k1")
+    block.settled([("k2", Entry(0, part(10, "k2")))])
+    assert block.unasked_count == 0
+    block.came_back("c1.0", {"k3": Due((20, "e9"), "t20")}, succeeded=True)
+    assert block.unasked_count == 1
+
+
+def test_what_becomes_due_meanwhile_is_looked_up_too():
+    """Calls that come back bring such keys, many more than there were when the first began to wait."""
+    scene = Scene(KEYS[:DOUBTED_MAX])
+    scene.store(KEYS)
+    scene.map()
+    scene.hear(KEYS)
+    assert (scene.answer_all(), scene.told([CALLS])) == (LOOKUPS, {0})
+
+
+def test_and_gives_them_longer():
     scene = Scene()
     scene.map()
-    for turn in range(LOOKUPS):
-        scene.hear([f"later{turn}-{n}" for n in range(2 * DOUBTED_MAX)])
-        scene.answer()
+    scene.hear([f"later{n}" for n in range(len(KEYS))])
+    scene.wait()
+    assert scene.now == pytest.approx(len(OTHERS) * 2 * len(KEYS) * TELLING_MS)
     assert [*scene.headers] == FIRST + OTHERS
 
 
@@ -167,20 +209,21 @@ def test_they_wait_no_longer_than_it_would_take_to_tell_them():
 
 
 def test_after_a_wait_some_go_at_once_again():
-    scene = Scene(lacks=KEYS)
+    scene = Scene()
     scene.map()
-    scene.answer_all()
+    scene.wait()
     for number in range(CALLS + 1, 2 * CALLS):
         scene.submit(number, level="atomic", session=scene.session)
     assert len(scene.headers) == CALLS + TOLD_MAX
 
 
-def test_lookups_that_fail_let_them_go_with_all_that_is_due():
+def test_a_lookup_that_fails_lets_them_go_in_time_with_all_that_is_due():
     scene = Scene()
     scene.map()
-    for _ in range(LOOKUPS):
+    for _ in range(2):  # it is made again
         scene.tell("node", Failed(scene.gets.pop().req, Failure("StorageError", "cannot be read")))
-    assert (scene.told(OTHERS), scene.gets) == ({len(KEYS)}, [])
+    scene.wait()
+    assert scene.told(OTHERS) == {len(KEYS)}
 
 
 def test_so_does_one_that_cannot_be_sent():
@@ -219,9 +262,9 @@ def test_they_end_with_the_runtime():
     scene = Scene()
     scene.map()
     assert outcomes(scene.take(PeerLost("node"))) == [(n, "RuntimeUnavailable") for n in FIRST + OTHERS]
-    scene.ring()
-    scene.ring()
+    scene.wait()
     assert not scene.core.lookups.waiting
+    assert len(scene.gets) == 1, "nobody is there to ask"
 
 
 def test_calls_within_another_block_wait_for_what_that_is_unsure_of():
@@ -231,6 +274,37 @@ def test_calls_within_another_block_wait_for_what_that_is_unsure_of():
     assert [*scene.headers] == FIRST
     scene.answer_all()
     assert scene.told(OTHERS) == {0}
+
+
+def test_those_that_have_waited_for_a_future_meanwhile_have_their_own_turn():
+    scene = Scene()
+    first = scene.submit(1)
+    for number in range(2, CALLS):
+        args = Args(encode(((None,), {})), [], [])
+        depends = {1: [(args, 0)]}
+        scene.submit(number, args={None: args}, depends=depends, level="atomic", session=scene.session)
+    for number in range(CALLS, 2 * CALLS):
+        scene.submit(number, level="atomic", session=scene.session)
+    scene.place(first)
+    scene.wait()
+    assert len(scene.headers) == 1 + CALLS
+    scene.result(1)
+    assert len(scene.headers) == 1 + CALLS + TOLD_MAX
+    scene.answer_all()
+    assert len(scene.headers) == 2 * CALLS - 1
+
+
+def test_of_two_waits_the_shorter_one_ends_first():
+    scene = Scene()
+    scene.map()
+    scene.session = ClientSession("atomic")
+    scene.hear(KEYS)
+    others = range(CALLS + 1, CALLS + TOLD_MAX + 3)
+    for number in others:
+        scene.submit(number, level="atomic", session=scene.session)
+    scene.ring()
+    scene.ring()
+    assert [*scene.headers] == [*FIRST, *others]
 
 
 def test_those_of_another_session_pass():

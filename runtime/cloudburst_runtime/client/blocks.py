@@ -42,8 +42,6 @@ class Block:
         What keys are to be read at least at.
     kept
         What was read, or written last.
-    doubts
-        Whether keys are being looked up.
 
     Examples
     --------
@@ -65,7 +63,9 @@ class Block:
         self._after: dict[str, Due] = {}
         self._unsure: dict[str, None] = {}
         """The keys that may not be in the store yet as they are due."""
-        self.doubts = False
+        self._lacked: set[str] = set()
+        """Those of them that were looked up in vain."""
+        self._doubts = False
         self._whole: dict[Order, None] = {}
         """Transactions of which all is due, and nothing was read as it was before."""
 
@@ -120,6 +120,7 @@ class Block:
         """What the key is due cannot be had any more."""
         self.due.pop(key, None)
         self._unsure.pop(key, None)
+        self._lacked.discard(key)
         self._whole = {}
 
     # ------------------------------------------------------------ what the block does
@@ -152,29 +153,33 @@ class Block:
         return ((key, self.due[key]) for key in self._unsure)
 
     @property
-    def unsure_count(self) -> int:
-        """How many keys are `unsure`."""
-        return len(self._unsure)
+    def unasked_count(self) -> int:
+        """How many keys are `unsure` that have not been looked up."""
+        return len(self._unsure) - len(self._lacked)
 
     def doubt(self, unsure_max: int) -> list[str]:
         """If more than so many are `unsure`, keys to look up in the store; none until these are `settled`."""
-        if self.doubts or len(self._unsure) <= unsure_max:
+        if self._doubts or len(self._unsure) <= unsure_max:
             return []
-        self.doubts = True
+        self._doubts = True
         return list(islice(self._unsure, DOUBTED_MAX))
 
     def settled(self, found: Iterable[tuple[str, Entry]]) -> None:
         """The store has this of the keys that were doubted, and the client's floor has it now."""
-        self.doubts = False
+        self._doubts = False
         for key, entry in found:
             if key in self._unsure:
                 del self._unsure[key]
                 if order_of(entry) < self.due[key].order:
                     self._unsure[key] = None  # the others have their turn first
+                    self._lacked.add(key)
+                else:
+                    self._lacked.discard(key)
 
     def _owe(self, key: str, due: Due, is_stored: bool = False) -> None:
         if not owe(self.due, key, due):
             return
+        self._lacked.discard(key)
         if is_stored:
             self._unsure.pop(key, None)
         else:

@@ -193,6 +193,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         How many calls may go before others, of this one and those that wait for it (`sequels`).
     windowed, was_set_back
         Whether it counts in a window, or waits for room there; and came there from an executor (`windows`).
+    has_waited
+        Whether it has waited for `lookups`.
     past
         What came before it in its session (`pasts`).
     urgent
@@ -249,6 +251,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     urgent: bool = False
     caller: str = ""
     was_set_back: bool = False
+    has_waited: bool = False
 
     def take_past(self) -> None:
         """It is made now: note what a causal session has seen."""

@@ -592,6 +592,7 @@ class ClientCore:
         if event.peer != NODE:
             return self.recovery.on_disconnected(event.peer, now)
         self.unavailable = unavailable(event, self._address)
+        self.lookups.waiting.clear()
         effects: Effects = []
         for call in list(self.calls.values()):
             if call.number in self.calls:

@@ -5,18 +5,17 @@ Law: a call waits here once at most; it decides when that is sent, never what it
 Each call is told of all these keys (`blocks`), and tells of them again when it is back. Thousands of calls
 that are made at once would carry thousands of keys each. But a lookup fetches values, which may be large and
 on a disk. So calls wait until each key has had its turn, or for as long as it would take to tell them all of
-these, if that is sooner: which costs at most twice the better of the two (A. Karlin, M. Manasse, L. Rudolph
-and D. Sleator, "Competitive snoopy caching", Algorithmica 1988).
+these, if that is sooner: at worst about twice the better of the two (A. Karlin, M. Manasse, L. Rudolph and
+D. Sleator, "Competitive snoopy caching", Algorithmica 1988).
 """
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from cloudburst_runtime.client.blocks import DOUBTED_MAX, Block
+from cloudburst_runtime.client.blocks import Block
 from cloudburst_runtime.client.calls import OwnedCall
 from cloudburst_runtime.client.requests import Requests
 from cloudburst_runtime.client.session import ClientSession
@@ -28,20 +27,25 @@ Effects = list[Any]
 
 TIMER = "lookups"
 
-TELLING_MS = 0.005
-"""About what it takes to tell one call of one key, and to hear of that again."""
+TELLING_MS = 0.001
+"""About the least that it takes to tell one call of one key, and to hear of that again."""
 TOLD_TIMES = 128
 """Calls are told of so many times ``unsure_max`` keys in all before one waits."""
 
 
 @dataclass(slots=True)
 class _Wait:
-    """Calls by their numbers, a session that is in their blocks, and how many more lookups they wait for."""
+    """Calls by their numbers, a session that is in their blocks, and the most keys that there have been."""
 
     session: ClientSession
-    lookups: int
-    until: Millis
+    since: Millis
+    keys: int
     numbers: list[int] = field(default_factory=list)
+
+    @property
+    def until(self) -> Millis:
+        """By then they could have been told."""
+        return self.since + len(self.numbers) * self.keys * TELLING_MS
 
 
 class Lookups:
@@ -72,62 +76,49 @@ class Lookups:
         self._requests = requests
         self._place = place
         self._told = 0
-        """Keys, to calls that went with many, since the last wait began."""
-        self._waited = 0
-        """The highest number of a call that has waited."""
+        """Of how many keys calls were told, instead of waiting for them, since the last wait began."""
 
     def hold(self, call: OwnedCall, floor: Vector, now: Millis) -> Effects | None:
         """An atomic call is about to be sent: None if it may be, else what is to be done meanwhile."""
         session = call.session
-        if session is None or call.number <= self._waited or self._requests.store.plain or _must_go(call):
+        if session is None or call.has_waited or self._requests.store.plain or _must_go(call):
             return None
         blocks = (*session.all_blocks(),)
-        count, is_first = self._unsure(blocks), blocks not in self.waiting
-        if is_first:
-            self._told += count
-            if not count or self._told <= TOLD_TIMES * self._unsure_max:
+        if is_first := blocks not in self.waiting:
+            self._told += (keys := self._unasked(blocks))
+            if self._told <= TOLD_TIMES * self._unsure_max:
                 return None
-            self._told, self.waiting[blocks] = 0, _Wait(session, math.ceil(count / DOUBTED_MAX), now)
-        wait = self.waiting[blocks]
-        wait.numbers.append(call.number)
-        wait.until += count * TELLING_MS
-        return [*self._look_up(blocks, floor, now), *self._arm()] if is_first else []
+            self._told, self.waiting[blocks] = 0, _Wait(session, now, keys)
+        self.waiting[blocks].numbers.append(call.number)
+        call.has_waited = True
+        return [*self._requests.settle(session, floor, now), *self._arm()] if is_first else []
 
     def go_on(self, floor: Vector, now: Millis) -> Effects:
         """A lookup may have ended: make the next, or place the calls. Their floor has all that was found."""
         effects: Effects = []
         for blocks, wait in [*self.waiting.items()]:
-            is_through = not (wait.lookups or any(block.doubts for block in blocks))
-            if is_through or now >= wait.until or not self._unsure(blocks):
-                effects += self._release(self.waiting.pop(blocks), now)
-            else:
-                effects += self._look_up(blocks, floor, now)
+            keys = self._unasked(blocks)
+            wait.keys = max(wait.keys, keys)
+            if keys and now < wait.until:
+                effects += self._requests.settle(wait.session, floor, now)
+                continue
+            del self.waiting[blocks]
+            for call in filter(None, map(self._calls.get, wait.numbers)):  # one may end later ones
+                effects += self._place(call, now)
         return effects
 
     def on_timer(self, floor: Vector, now: Millis) -> Effects:
         """Some may have waited long enough, unless more have joined them."""
         return self.go_on(floor, now) + self._arm()
 
-    def _unsure(self, blocks: Iterable[Block]) -> int:
-        """How many keys those are unsure of that have enough to look them up."""
-        return sum(block.unsure_count for block in blocks if block.unsure_count > self._unsure_max)
-
-    def _look_up(self, blocks: tuple[Block, ...], floor: Vector, now: Millis) -> Effects:
-        if any(block.doubts for block in blocks):
-            return []
-        wait = self.waiting[blocks]
-        wait.lookups -= 1
-        return self._requests.settle(wait.session, floor, now)
-
-    def _release(self, wait: _Wait, now: Millis) -> Effects:
-        self._waited = max(self._waited, *wait.numbers)
-        left = filter(None, map(self._calls.get, wait.numbers))  # one may end later ones
-        return [effect for call in left for effect in self._place(call, now)]
+    def _unasked(self, blocks: Iterable[Block]) -> int:
+        """How many keys those have yet to look up that have enough for it."""
+        return sum(block.unasked_count for block in blocks if block.unasked_count > self._unsure_max)
 
     def _arm(self) -> Effects:
         return [SetTimer(TIMER, min(wait.until for wait in self.waiting.values()))] if self.waiting else []
 
 
 def _must_go(call: OwnedCall) -> bool:
-    """Whether it is urgent, has been under way, or is of an instance, whose later calls would pass it."""
+    """Whether it is urgent, has been under way, or is of a class, whose later calls would pass it."""
     return call.urgent or call.attempt > 0 or (call.plan is not None and call.plan.stateful)
