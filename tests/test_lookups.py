@@ -10,7 +10,7 @@ import pytest
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.client.blocks import DOUBTED_MAX
 from cloudburst_runtime.client.calls import CancelCall
-from cloudburst_runtime.client.lookups import TELLING_MS, TIMER, TOLD_TIMES
+from cloudburst_runtime.client.lookups import SILENT_MS, TELLING_MS, TIMER, TOLD_TIMES
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer, Unreached
@@ -217,13 +217,42 @@ def test_after_a_wait_some_go_at_once_again():
     assert len(scene.headers) == CALLS + TOLD_MAX
 
 
-def test_a_lookup_that_fails_lets_them_go_in_time_with_all_that_is_due():
+def stream(scene: Scene, numbers: range) -> None:
+    """Calls are made faster than they could be told."""
+    for number in numbers:
+        scene.now += len(KEYS) * TELLING_MS / 2
+        if scene.due is not None and scene.due <= scene.now:
+            scene.take(Timer(TIMER))
+        scene.submit(number, level="atomic", session=scene.session)
+
+
+HALF_SILENCE = int(SILENT_MS / (len(KEYS) * TELLING_MS))
+"""So many calls of a stream."""
+
+
+def test_a_stream_of_calls_does_not_starve_while_the_store_is_silent():
     scene = Scene()
     scene.map()
-    for _ in range(2):  # it is made again
-        scene.tell("node", Failed(scene.gets.pop().req, Failure("StorageError", "cannot be read")))
-    scene.wait()
-    assert scene.told(OTHERS) == {len(KEYS)}
+    stream(scene, range(CALLS + 1, 3 * HALF_SILENCE))
+    assert [*scene.headers] == [*range(1, 3 * HALF_SILENCE)], "and the later ones have not waited"
+    assert scene.told([3 * HALF_SILENCE - 1]) == {len(KEYS)}
+
+
+def test_each_answer_ends_the_silence():
+    scene = Scene()
+    scene.map()
+    for turn in range(LOOKUPS):
+        stream(scene, range(CALLS + 1 + turn * HALF_SILENCE, CALLS + 1 + (turn + 1) * HALF_SILENCE))
+        assert [*scene.headers] == FIRST
+        scene.answer()
+    assert scene.told([*scene.headers][TOLD_MAX:]) == {0}
+
+
+def test_a_lookup_that_fails_lets_them_go_with_all_that_is_due():
+    scene = Scene()
+    scene.map()
+    scene.tell("node", Failed(scene.gets.pop().req, Failure("StorageError", "cannot be read")))
+    assert (scene.told(OTHERS), scene.gets) == ({len(KEYS)}, [])
 
 
 def test_so_does_one_that_cannot_be_sent():
@@ -231,8 +260,7 @@ def test_so_does_one_that_cannot_be_sent():
     scene.tell("node", Ring(1, Members(["node", "s2"]), 1, live=["node", "s2"], born=2))
     scene.map()
     scene.take(Unreached("s2", "too many open files"))
-    scene.ring()
-    scene.ring()
+    scene.wait()
     assert scene.told(OTHERS) == {len(KEYS)}
 
 

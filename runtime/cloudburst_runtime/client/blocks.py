@@ -42,6 +42,8 @@ class Block:
         What keys are to be read at least at.
     kept
         What was read, or written last.
+    answers
+        How many lookups the store has answered.
 
     Examples
     --------
@@ -58,6 +60,7 @@ class Block:
     def __init__(self) -> None:
         self.due: dict[str, Due] = {}
         self.kept: dict[str, Entry] = {}
+        self.answers = 0
         self._first: dict[str, Order] = {}
         self._own: dict[str, None] = {}
         self._after: dict[str, Due] = {}
@@ -167,6 +170,7 @@ class Block:
     def settled(self, found: Iterable[tuple[str, Entry]]) -> None:
         """The store has this of the keys that were doubted, and the client's floor has it now."""
         self._doubts = False
+        self.answers += 1
         for key, entry in found:
             if key in self._unsure:
                 del self._unsure[key]
@@ -175,6 +179,15 @@ class Block:
                     self._lacked.add(key)
                 else:
                     self._lacked.discard(key)
+
+    def unsettled(self) -> None:
+        """The store cannot say what it has of the keys that were doubted."""
+        self._doubts = False
+        self.give_up()
+
+    def give_up(self) -> None:
+        """All that is unsure now counts as looked up in vain: no call is to wait for it."""
+        self._lacked = set(self._unsure)
 
     def _owe(self, key: str, due: Due, is_stored: bool = False) -> None:
         if not owe(self.due, key, due):

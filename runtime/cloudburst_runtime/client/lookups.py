@@ -5,8 +5,8 @@ Law: a call waits here once at most; it decides when that is sent, never what it
 Each call is told of all these keys (`blocks`), and tells of them again when it is back. Thousands of calls
 that are made at once would carry thousands of keys each. But a lookup fetches values, which may be large and
 on a disk. So calls wait until each key has had its turn, or for as long as it would take to tell them all of
-these, if that is sooner: at worst about twice the better of the two (A. Karlin, M. Manasse, L. Rudolph and
-D. Sleator, "Competitive snoopy caching", Algorithmica 1988).
+these, if that is sooner (A. Karlin, M. Manasse, L. Rudolph and D. Sleator, "Competitive snoopy caching",
+Algorithmica 1988). Keys that become due meanwhile count, for the calls would be told of these too.
 """
 
 from __future__ import annotations
@@ -29,23 +29,38 @@ TIMER = "lookups"
 
 TELLING_MS = 0.001
 """About the least that it takes to tell one call of one key, and to hear of that again."""
+SILENT_MS = 500.0
+"""Without an answer for so long, the keys are given up: each call that joins puts the other limit off."""
 TOLD_TIMES = 128
 """Calls are told of so many times ``unsure_max`` keys in all before one waits."""
 
 
 @dataclass(slots=True)
 class _Wait:
-    """Calls by their numbers, a session that is in their blocks, and the most keys that there have been."""
+    """Calls by their numbers, and a session that is in their blocks.
+
+    ``keys``: the most that there have been. ``answers``: those of the blocks, as at ``heard_at``.
+    """
 
     session: ClientSession
     since: Millis
     keys: int
+    answers: int
+    heard_at: Millis
     numbers: list[int] = field(default_factory=list)
 
     @property
     def until(self) -> Millis:
-        """By then they could have been told."""
-        return self.since + len(self.numbers) * self.keys * TELLING_MS
+        """By then they could have been told, or the store has been silent for too long."""
+        return min(self.since + len(self.numbers) * self.keys * TELLING_MS, self.heard_at + SILENT_MS)
+
+    def hear(self, blocks: tuple[Block, ...], now: Millis) -> None:
+        """Note whether the store has answered since the last time."""
+        if self.answers != (answers := _answers(blocks)):
+            self.answers, self.heard_at = answers, now
+        elif now >= self.heard_at + SILENT_MS:
+            for block in blocks:
+                block.give_up()
 
 
 class Lookups:
@@ -88,7 +103,7 @@ class Lookups:
             self._told += (keys := self._unasked(blocks))
             if self._told <= TOLD_TIMES * self._unsure_max:
                 return None
-            self._told, self.waiting[blocks] = 0, _Wait(session, now, keys)
+            self._told, self.waiting[blocks] = 0, _Wait(session, now, keys, _answers(blocks), now)
         self.waiting[blocks].numbers.append(call.number)
         call.has_waited = True
         return [*self._requests.settle(session, floor, now), *self._arm()] if is_first else []
@@ -97,6 +112,7 @@ class Lookups:
         """A lookup may have ended: make the next, or place the calls. Their floor has all that was found."""
         effects: Effects = []
         for blocks, wait in [*self.waiting.items()]:
+            wait.hear(blocks, now)
             keys = self._unasked(blocks)
             wait.keys = max(wait.keys, keys)
             if keys and now < wait.until:
@@ -117,6 +133,10 @@ class Lookups:
 
     def _arm(self) -> Effects:
         return [SetTimer(TIMER, min(wait.until for wait in self.waiting.values()))] if self.waiting else []
+
+
+def _answers(blocks: Iterable[Block]) -> int:
+    return sum(block.answers for block in blocks)
 
 
 def _must_go(call: OwnedCall) -> bool:

@@ -218,7 +218,10 @@ class Requests:
         asked = self._asked.pop(op, None)
         if asked is None and op in self._doubted:
             block, keys = self._doubted.pop(op)
-            block.settled(zip(keys, result, strict=True) if isinstance(result, list) else ())
+            if isinstance(result, list):
+                block.settled(zip(keys, result, strict=True))
+            else:
+                block.unsettled()
             return []
         if asked is None and op in self._written:
             return self._written.pop(op)(result if type(result) is Failure else None, now)
