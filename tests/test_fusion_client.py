@@ -11,7 +11,7 @@ import pytest
 from cloudburst_runtime.anna.sessions import packed_seen
 from cloudburst_runtime.client import volleys
 from cloudburst_runtime.client.calls import Held, OwnedCall, SendNow, SubmitAll
-from cloudburst_runtime.client.fusing import CALLS_MAX, CHAIN_CALLS_MAX, Fusing
+from cloudburst_runtime.client.fusing import Fusing
 from cloudburst_runtime.client.pasts import NO_PAST
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
@@ -263,7 +263,7 @@ def test_mistakes_long_ago_count_no_more(client: clients.Bench, right: int, is_f
     assert mistake_costs() == (costs[0] if is_forgiven else costs[-1])
 
 
-@pytest.mark.parametrize(("edges", "fused"), [(WIDE.edges, 99 - CALLS_MAX), (CHAIN, 99 - CHAIN_CALLS_MAX)])
+@pytest.mark.parametrize(("edges", "fused"), [(WIDE.edges, 35), (CHAIN, 87)])
 def test_a_chain_of_which_one_call_in_a_hundred_is_slow_is_mostly_one_task(
     client: clients.Bench, edges: list[tuple[int, int]], fused: int
 ) -> None:

@@ -260,7 +260,7 @@ def test_so_does_one_that_cannot_be_sent():
     scene.tell("node", Ring(1, Members(["node", "s2"]), 1, live=["node", "s2"], born=2))
     scene.map()
     scene.take(Unreached("s2", "too many open files"))
-    scene.wait()
+    scene.ring()  # that of the first call alone: for all of them it would not be time yet
     assert scene.told(OTHERS) == {len(KEYS)}
 
 

@@ -371,9 +371,8 @@ def test_the_runtime_is_not_asked_for_the_signatures_that_this_notebook_gave_it(
 ) -> None:
     for number in range(50):
         cb.function(lambda x, y=1: x, name=f"offered{number}")
-    client.register_packed(
-        pack(lambda z: z, "offered0")
-    )  # as another client would: the notebook has the old one
+    # as another client would: the notebook has the old one
+    client.register_packed(pack(lambda z: z, "offered0"))
     asked, ask = set(), client._shell.ask
 
     def noted(make: Any, **more: Any) -> Any:
