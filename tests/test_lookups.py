@@ -166,7 +166,7 @@ def test_a_key_counts_as_looked_up_until_more_is_due_of_it():
     scene.answer_all()
     block = scene.session.blocks[0]
     block.excuse("k1")
-    block.settled([("k2", Entry(0, part(10, "k2")))])
+    block.settled([("k2", Entry(0, part(10, "k2")))], scene.now)
     assert block.unasked_count == 0
     block.came_back("c1.0", {"k3": Due((20, "e9"), "t20")}, succeeded=True)
     assert block.unasked_count == 1

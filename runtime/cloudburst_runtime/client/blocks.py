@@ -18,6 +18,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import islice
 
 from cloudburst_runtime.anna.transactions import dues, order_of, owe, published
+from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.lattices.causal import Order
 from cloudburst_runtime.messages import Due, Entry
@@ -42,8 +43,8 @@ class Block:
         What keys are to be read at least at.
     kept
         What was read, or written last.
-    answers
-        How many lookups the store has answered.
+    answered_at
+        When the store last answered a lookup.
 
     Examples
     --------
@@ -60,7 +61,7 @@ class Block:
     def __init__(self) -> None:
         self.due: dict[str, Due] = {}
         self.kept: dict[str, Entry] = {}
-        self.answers = 0
+        self.answered_at: Millis = 0.0
         self._first: dict[str, Order] = {}
         self._own: dict[str, None] = {}
         self._after: dict[str, Due] = {}
@@ -167,10 +168,10 @@ class Block:
         self._doubts = True
         return list(islice(self._unsure, DOUBTED_MAX))
 
-    def settled(self, found: Iterable[tuple[str, Entry]]) -> None:
+    def settled(self, found: Iterable[tuple[str, Entry]], now: Millis) -> None:
         """The store has this of the keys that were doubted, and the client's floor has it now."""
         self._doubts = False
-        self.answers += 1
+        self.answered_at = now
         for key, entry in found:
             if key in self._unsure:
                 del self._unsure[key]

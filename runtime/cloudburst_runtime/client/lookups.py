@@ -37,30 +37,22 @@ TOLD_TIMES = 128
 
 @dataclass(slots=True)
 class _Wait:
-    """Calls by their numbers, and a session that is in their blocks.
-
-    ``keys``: the most that there have been. ``answers``: those of the blocks, as at ``heard_at``.
-    """
+    """Calls by their numbers, a session that is in their blocks, and the most keys that there have been."""
 
     session: ClientSession
     since: Millis
     keys: int
-    answers: int
-    heard_at: Millis
     numbers: list[int] = field(default_factory=list)
 
     @property
-    def until(self) -> Millis:
-        """By then they could have been told, or the store has been silent for too long."""
-        return min(self.since + len(self.numbers) * self.keys * TELLING_MS, self.heard_at + SILENT_MS)
+    def silent_at(self) -> Millis:
+        """By then the store has not answered for too long."""
+        return max(self.since, *(block.answered_at for block in self.session.all_blocks())) + SILENT_MS
 
-    def hear(self, blocks: tuple[Block, ...], now: Millis) -> None:
-        """Note whether the store has answered since the last time."""
-        if self.answers != (answers := _answers(blocks)):
-            self.answers, self.heard_at = answers, now
-        elif now >= self.heard_at + SILENT_MS:
-            for block in blocks:
-                block.give_up()
+    @property
+    def until(self) -> Millis:
+        """That, or when they could have been told."""
+        return min(self.silent_at, self.since + len(self.numbers) * self.keys * TELLING_MS)
 
 
 class Lookups:
@@ -103,7 +95,7 @@ class Lookups:
             self._told += (keys := self._unasked(blocks))
             if self._told <= TOLD_TIMES * self._unsure_max:
                 return None
-            self._told, self.waiting[blocks] = 0, _Wait(session, now, keys, _answers(blocks), now)
+            self._told, self.waiting[blocks] = 0, _Wait(session, now, keys)
         self.waiting[blocks].numbers.append(call.number)
         call.has_waited = True
         return [*self._requests.settle(session, floor, now), *self._arm()] if is_first else []
@@ -112,7 +104,9 @@ class Lookups:
         """A lookup may have ended: make the next, or place the calls. Their floor has all that was found."""
         effects: Effects = []
         for blocks, wait in [*self.waiting.items()]:
-            wait.hear(blocks, now)
+            if now >= wait.silent_at:
+                for block in blocks:
+                    block.give_up()
             keys = self._unasked(blocks)
             wait.keys = max(wait.keys, keys)
             if keys and now < wait.until:
@@ -133,10 +127,6 @@ class Lookups:
 
     def _arm(self) -> Effects:
         return [SetTimer(TIMER, min(wait.until for wait in self.waiting.values()))] if self.waiting else []
-
-
-def _answers(blocks: Iterable[Block]) -> int:
-    return sum(block.answers for block in blocks)
 
 
 def _must_go(call: OwnedCall) -> bool:

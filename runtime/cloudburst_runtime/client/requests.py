@@ -219,7 +219,7 @@ class Requests:
         if asked is None and op in self._doubted:
             block, keys = self._doubted.pop(op)
             if isinstance(result, list):
-                block.settled(zip(keys, result, strict=True))
+                block.settled(zip(keys, result, strict=True), now)
             else:
                 block.unsettled()
             return []
