@@ -14,7 +14,8 @@ A content is a tree of None, bool, int, float, str and tagged lists, which msgpa
 ``["scalar", dtype, value]``       a NumPy scalar
 ``["bytes", data]``                and where ``data`` is long, ``["blob", digest, length]`` for it
 ``["object", type, [[label, …]]]`` what ``__reduce_ex__`` says it is made of; attributes under their names;
-                                   of a figure of matplotlib what it shows, of a tensor its elements
+                                   of a figure of matplotlib what it shows, of a tensor its elements, of a
+                                   table its columns (`tabular`)
 ``["name", qualified name]``       a class, module or function that is imported
 ``["code", name, digest, […]]``    a function that is not: its code, its defaults, its closure
 ``["int", hex]`` ``["float", nan]`` ``["text", data]``  what msgpack has no form for
@@ -35,7 +36,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from cloudburst_nb import figures
+from cloudburst_nb import figures, tabular
 from cloudburst_nb.capturing import by_reference
 from cloudburst_nb.entwined import Part, TooLarge, graph_of
 from cloudburst_nb.entwined import Tree as Tree
@@ -238,14 +239,24 @@ class Walk:
 
     def _other(self, value: Any) -> Tree:
         numpy = imported("numpy", "generic")
-        if numpy is not None and isinstance(value, numpy.generic):
+        if numpy is not None and isinstance(value, numpy.generic) and value.dtype.names is None:
             item = value.item()  # of a long float itself, for Python has none
             return ["scalar", value.dtype.str, str(item) if type(item) is type(value) else self.tree(item)]
         if isinstance(value, type | types.ModuleType) or _is_builtin_function(value):
             return ["name", _name(value)]
         if isinstance(value, types.FunctionType):
             return ["name", _name(value)] if by_reference(value) else self._function(value)
-        return self._artist(value) if figures.is_artist(value) else self._object(_unnamed(value))
+        if figures.is_artist(value):
+            return self._artist(value)
+        return self._table(value) or self._object(_unnamed(value))
+
+    def _table(self, value: Any) -> Tree | None:
+        parts = tabular.parts_of(value)
+        return (
+            None
+            if parts is None
+            else ["object", type_name(value), [[way, self.tree(part)] for way, part in parts]]
+        )
 
     def _artist(self, value: Any) -> Tree:
         """Of a figure, or axes, what it shows; all else of matplotlib refers to its whole figure."""

@@ -1,14 +1,13 @@
-"""Slices of Arrow travel without what they are cut from. (Without PyArrow, this is skipped.)"""
+"""Slices of Arrow travel without what they are cut from."""
 
 from __future__ import annotations
 
 from typing import Any
 
+import pyarrow as pa
 import pytest
 
 from cloudburst_runtime.values import decode, encode, encode_by_value
-
-pa = pytest.importorskip("pyarrow")
 
 ROWS = range(50_000)
 TABLE = pa.table(

@@ -226,9 +226,7 @@ class _Comparison:
         if old[1] != new[1]:
             yield Difference(path, *self._shown(old, new))
             return
-        yield from self._labelled(
-            old[2], new[2], lambda label: f"{path}{label}" if label[0] == "." else f"{path}({label})"
-        )
+        yield from self._labelled(old[2], new[2], lambda label: path + _way(label))
 
     def _labelled(self, old: list[Any], new: list[Any], name: Callable[[Any], str]) -> Iterator[Difference]:
         parts: dict[bytes, tuple[Any, list[Tree], list[Tree]]] = {}  # objects with one content may be keys
@@ -362,6 +360,11 @@ def _only_in_each(old: list[Tree], new: list[Tree]) -> tuple[list[str], list[str
     trees = {packed: tree for packed, tree in pairs if packed in changed}
     more = [(show(tree), counts[0][packed] - counts[1][packed]) for packed, tree in trees.items()]
     return [text for text, by in more for _ in range(by)], [text for text, by in more for _ in range(-by)]
+
+
+def _way(label: str) -> str:
+    """From an object to a part of it."""
+    return f"({label})" if label[:1].isalpha() else label
 
 
 def _shortened(path: str) -> str:

@@ -12,6 +12,7 @@ from typing import Any
 
 from cloudburst_nb.content import Tree
 from cloudburst_nb.entwined import followed, opened
+from cloudburst_nb.tabular import ELEMENTS
 from cloudburst_runtime.texts import sendable
 
 SHOWN_CHARACTERS_MAX = 120
@@ -81,8 +82,10 @@ def _shown_object(
     for label, part in parts:
         if label == "args":
             named += [("", each) for each in _first(followed(part, entries)[1])]
+        elif label == ELEMENTS:
+            named.insert(0, ("", part))
         elif label != "made by":
-            named.append((f"{label[1:]}=" if label.startswith(".") else "", part))
+            named.append(({".": f"{label[1:]}=", "[": f"{label[1:-1]}: "}.get(label[0], ""), part))
     shown = [name + inner(part) for name, part in _first(named)]
     return f"{kind.rpartition('.')[2]}({_with_more(shown, len(named))})"
 
