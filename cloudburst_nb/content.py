@@ -269,10 +269,9 @@ class Walk:
     def _array(self, value: Any) -> Tree:
         shape = list(value.shape)
         if value.dtype.hasobject:
-            return ["array", value.dtype.str, shape, [self.tree(part) for part in value.ravel().tolist()]]
+            return ["array", _type_text(value), shape, [self.tree(part) for part in value.ravel().tolist()]]
         ordered = value.astype(value.dtype.newbyteorder("<"), copy=False)
-        described = ordered.dtype.str if ordered.dtype.names is None else str(ordered.dtype)
-        return ["array", described, shape, self._elements(ordered)]
+        return ["array", _type_text(ordered), shape, self._elements(ordered)]
 
     def _elements(self, array: Any) -> Tree:
         return self._data(array.tobytes())
@@ -330,6 +329,10 @@ def code_digest(code: types.CodeType) -> str:
         for part in code.co_consts
     ]
     return digest_of(pack_tree([code.co_code, list(code.co_names), list(code.co_varnames), constants]))
+
+
+def _type_text(array: Any) -> str:
+    return str(array.dtype.str if array.dtype.names is None else array.dtype)
 
 
 def _name(value: Any) -> str:

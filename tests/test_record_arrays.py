@@ -127,3 +127,29 @@ def test_a_time_that_is_missing_in_both_is_no_difference(unit: str) -> None:
 @pytest.mark.parametrize("items", [["blob", 1], ["blob", "abc", 1]])
 def test_objects_that_look_like_a_blob_are_not_shown_as_one(items: list[Any]) -> None:
     assert show(content_of(np.array(items, "O")).tree) == f"array of shape ({len(items)},), object"
+
+
+def test_the_names_of_fields_count_beside_objects_too() -> None:
+    old, new = (np.array([(1, "x")], [(name, "i8"), ("b", "O")]) for name in ("a", "z"))
+    [difference] = told(old, new)
+    assert "('z', '<i8')" in difference
+
+
+@pytest.mark.parametrize("dtype", ["<U1", [("text", "<U1")], [("inner", [("text", "<U1", (1,))])]])
+def test_a_number_that_is_no_character_is_compared_as_bytes(dtype: Any) -> None:
+    old, new = (np.array([number], "<u4").view(dtype) for number in (0x61, 0x110000))
+    [difference] = told(old, new)
+    assert difference.startswith("array of shape (1,)")
+
+
+@pytest.mark.parametrize("kind", [complex, np.complex128])
+def test_a_complex_number_has_the_tolerance_of_an_array_of_them(kind: Any) -> None:
+    assert told(kind(1 + 1j), kind(1 + 1e-9 + (1 - 1e-9) * 1j), CLOSE) == []
+    assert len(told(kind(1 + 1j), kind(1 + (1 + 1e-9) * 1j))) == 1
+    assert len(told(kind(1 + 1j), kind(1 + 1.1j), CLOSE)) == 1
+
+
+@pytest.mark.parametrize("tolerance", [EXACT, Tolerance(relative=1e-3)])
+@pytest.mark.parametrize("real", [np.nan, np.inf, 1.7e308])
+def test_beside_a_part_without_a_size_the_other_counts(real: float, tolerance: Tolerance) -> None:
+    assert len(told(complex(real, 1.7e308), complex(real, -1.7e308), tolerance)) == 1

@@ -45,13 +45,12 @@ class Tolerance(NamedTuple):
     relative: float = 0.0
     absolute: float = 0.0
 
-    def allows(self, old: float, new: float) -> bool:
+    def allows(self, old: complex, new: complex) -> bool:
         """Whether both count as one number; two nans do."""
         if old == new or (old != old and new != new):
             return True
-        if not (math.isfinite(old) and math.isfinite(new)):
-            return False
-        return abs(old - new) <= self.absolute + self.relative * max(abs(old), abs(new))
+        distance, *sizes = (math.hypot(each.real, each.imag) for each in (old - new, old, new))
+        return all(map(math.isfinite, sizes)) and distance <= self.absolute + self.relative * max(sizes)
 
     def __bool__(self) -> bool:
         return self.relative > 0 or self.absolute > 0
@@ -324,11 +323,13 @@ def _most(np: Any, mine: Any, theirs: Any) -> str:
         return f", by at most {float(np.nanmax(_distance(np, mine, theirs))):.3g}"
 
 
-def _number(tree: Tree) -> float | None:
+def _number(tree: Tree) -> complex | None:
     if isinstance(tree, int | float) and not isinstance(tree, bool):
         return tree  # as a float, a whole number beyond 2**53 would be its neighbours too
     if isinstance(tree, list) and tree[0] == "float":
         return float(tree[1])
+    if isinstance(tree, list) and tree[0] == "complex" and all(type(part) is float for part in tree[1:]):
+        return complex(*tree[1:])  # with a nan in one part, the other would not count
     if isinstance(tree, list) and tree[0] == "scalar" and not isinstance(tree[2], bool):
         return _number(tree[2])
     return None

@@ -6,6 +6,7 @@ Law: a content in (`content`), text out, bounded in length and depth.
 from __future__ import annotations
 
 import ast
+import sys
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -145,7 +146,14 @@ def array_of(dtype: str, shape: list[int], data: bytes | None) -> Any:
     # Of fields within aligned ones the text does not say where they lie.
     names = found.dtype.names or ()
     is_vague = found.dtype.isalignedstruct and any(found[name].dtype.names for name in names)
-    return None if is_vague else found
+    return None if is_vague or _is_beyond_unicode(found) else found
+
+
+def _is_beyond_unicode(array: Any) -> bool:
+    """Whether a number in its texts is no character: Python can make no text of that."""
+    if array.dtype.names is not None:
+        return any(_is_beyond_unicode(array[name]) for name in array.dtype.names)
+    return array.dtype.kind == "U" and int(array.flatten().view("<u4").max(initial=0)) > sys.maxunicode
 
 
 def are_contents(dtype: str, data: Any) -> bool:
