@@ -252,11 +252,7 @@ class Walk:
 
     def _table(self, value: Any) -> Tree | None:
         parts = tabular.parts_of(value)
-        return (
-            None
-            if parts is None
-            else ["object", type_name(value), [[way, self.tree(part)] for way, part in parts]]
-        )
+        return None if parts is None else self._labelled(value, parts)
 
     def _artist(self, value: Any) -> Tree:
         """Of a figure, or axes, what it shows; all else of matplotlib refers to its whole figure."""
@@ -264,7 +260,10 @@ class Walk:
         return self._opaque(value) if shown is None else self._with_parts(value, shown)
 
     def _with_parts(self, value: Any, parts: dict[str, Any]) -> Tree:
-        return ["object", type_name(value), [[f".{name}", self.tree(part)] for name, part in parts.items()]]
+        return self._labelled(value, [(f".{name}", part) for name, part in parts.items()])
+
+    def _labelled(self, value: Any, parts: tabular.Parts) -> Tree:
+        return ["object", type_name(value), [[label, self.tree(part)] for label, part in parts]]
 
     def _array(self, value: Any) -> Tree:
         shape = list(value.shape)

@@ -18,10 +18,10 @@ Parts: TypeAlias = list[tuple[str, Any]]
 
 ELEMENTS = ""
 """The way to the elements of a column: their places follow at once."""
-NAMED_COLUMNS_MAX = 1000
-"""A frame of pandas with more is taken type by type: each column by itself takes 10 µs."""
-LISTED_TEXTS_MAX = 100_000
-"""A longer column of Arrow's or Polars' texts stays in its buffers, which are hashed much faster."""
+NAMED_COLUMNS_MAX = 100
+"""Each takes 10 to 80 µs. A wider frame of pandas is taken type by type, any other as it is pickled."""
+LISTED_ROWS_MAX = 10_000
+"""The texts or categories of a longer column are bytes, which are hashed much faster than a list."""
 
 
 def parts_of(value: object) -> Parts | None:
@@ -64,32 +64,34 @@ def _derived(array: Any) -> Parts:
 def _masked(array: Any) -> Parts:
     import numpy
 
-    fill_value = array.view().fill_value  # to ask for it sets it
+    with numpy.errstate(all="ignore"):  # to ask for it sets it, and to print the array gives it that type
+        fill_value = numpy.array(array.view().fill_value).astype(array.dtype)[()]
     return [(".mask", numpy.ma.getmaskarray(array)), (ELEMENTS, array.data), (".fill_value", fill_value)]
 
 
 def _row(row: Any) -> Parts:
-    return [(f"[{name!r}]", row[name]) for name in row.dtype.names]
+    return [*((f"[{name!r}]", row[name]) for name in row.dtype.names), (".dtype", str(row.dtype))]
 
 
 # ---------------------------------------------------------------- pandas
 
 
 def _frame(frame: Any) -> Parts:
+    bare = type(frame)(frame)  # each column would get a deep copy of the attrs
     if frame.shape[1] > NAMED_COLUMNS_MAX:
-        columns = _by_type(frame)
+        columns = _by_type(bare)
     else:
-        columns = [(_way(name, at), _values(column)) for at, (name, column) in enumerate(frame.items())]
+        columns = [(_way(name, at), _values(column)) for at, (name, column) in enumerate(bare.items())]
     return [*columns, (".columns", frame.columns), *_around(frame)]
 
 
 def _by_type(frame: Any) -> Parts:
     places = defaultdict(list)
-    for place, kind in enumerate(frame.dtypes):
+    for place, kind in enumerate(frame.dtypes.tolist()):
         places[kind if _is_numpys(kind) else None].append(place)
     parts = [(f".iloc[:, {at}]", _values(frame.iloc[:, at])) for at in places.pop(None, ())]
-    for kind, those in places.items():
-        parts += [(f"{kind} columns", frame.iloc[:, those].to_numpy().T), (f"{kind} places", those)]
+    for kind, those in places.items():  # their places are a text, for no tolerance is to hold there
+        parts += [(f"{kind} columns", frame.iloc[:, those].to_numpy().T), (f"{kind} places", str(those))]
     return parts
 
 
@@ -108,8 +110,32 @@ def _index(index: Any) -> Parts:
     return [(ELEMENTS, _values(index)), (".name", index.name), *frequency]
 
 
+def _attributes(value: Any, *names: str) -> Parts:
+    return [(f".{name}", getattr(value, name)) for name in names]
+
+
+def _range(index: Any) -> Parts:
+    return _attributes(index, "start", "stop", "step", "name")
+
+
 def _levels(index: Any) -> Parts:
-    return [(".levels", [*index.levels]), (".codes", [*index.codes]), (".names", [*index.names])]
+    rows = [
+        (f".get_level_values({at})", _coded(codes, index.levels[at])) for at, codes in enumerate(index.codes)
+    ]
+    return [*rows, (".levels", [*index.levels]), (".names", [*index.names]), (".sortorder", index.sortorder)]
+
+
+def _categorical(array: Any) -> Parts:
+    return [(ELEMENTS, _coded(array.codes, array.categories)), *_attributes(array, "categories", "ordered")]
+
+
+def _coded(codes: Any, labels: Any) -> Any:
+    """The label of each row, or the codes as bytes: as numbers, within a tolerance one would be the next."""
+    is_long = max(len(codes), len(labels)) > LISTED_ROWS_MAX
+    if is_long or labels.inferred_type not in ("string", "integer"):
+        return codes.tobytes()
+    texts = [*map(str, labels.tolist()), None]  # the code of a gap is -1
+    return [texts[code] for code in codes.tolist()]
 
 
 def _values(column: Any) -> Any:
@@ -125,8 +151,8 @@ def _nullable(array: Any) -> Parts:
     return _column(array.dtype, array.to_numpy(plain, na_value=plain.type(0)), array.isna())
 
 
-def _categorical(array: Any) -> Parts:
-    return [(".categories", array.categories), (".codes", array.codes), (".ordered", array.ordered)]
+def _zoned(array: Any) -> Parts:
+    return _column(array.dtype, array.asi8.view(f"M8[{array.unit}]"))
 
 
 def _texts(array: Any) -> Parts:
@@ -134,52 +160,78 @@ def _texts(array: Any) -> Parts:
 
 
 def _of_arrow(array: Any) -> Parts | None:
-    parts = _arrow_column(array.__arrow_array__())
-    return None if parts is None else [(".dtype", str(array.dtype)), *parts[1:]]
+    return _arrow_column(array.__arrow_array__(), array.dtype)
 
 
 # ---------------------------------------------------------------- Arrow and Polars
 
 
-def _arrow_table(table: Any) -> Parts:
-    columns = zip(table.schema.names, table.columns, strict=True)
-    return [*((f"[{name!r}]", column) for name, column in columns), (".schema", table.schema)]
+def _named(names: list[str], columns: list[Any], *others: tuple[str, Any]) -> Parts | None:
+    if not 0 < len(names) <= NAMED_COLUMNS_MAX:
+        return None
+    return [*((f"[{name!r}]", column) for name, column in zip(names, columns, strict=True)), *others]
 
 
-def _arrow_column(column: Any) -> Parts | None:
+def _arrow_table(table: Any) -> Parts | None:
+    return _named(table.schema.names, table.columns, (".schema", table.schema))
+
+
+def _arrow_column(column: Any, called: object = None) -> Parts | None:
+    """``called``: its type as pandas has it."""
     import pyarrow
 
     if not isinstance(column, pyarrow.Array | pyarrow.ChunkedArray):
         return None
-    kind, types = column.type, pyarrow.types
-    if (types.is_string(kind) or types.is_large_string(kind)) and len(column) <= LISTED_TEXTS_MAX:
+    kind, family = called or column.type, str(column.type).partition("[")[0].rstrip("0123456789")
+    if family in _ARROW_TEXTS and len(column) <= LISTED_ROWS_MAX:
         return _column(kind, column.to_pylist())
-    if types.is_timestamp(kind) or types.is_duration(kind) or types.is_date(kind):
-        return _column(kind, column.to_numpy(zero_copy_only=False))
-    if types.is_integer(kind) or types.is_floating(kind) or types.is_boolean(kind):
-        both = column.fill_null(pyarrow.scalar(0).cast(kind)), column.is_null()
-        return _column(kind, *(each.to_numpy(zero_copy_only=False) for each in both))
-    return None
+    if family in _ARROW_TEXTS:
+        elements = _arrow_texts(pyarrow, column)
+    elif family in _ARROW_NUMBERS:
+        zero = pyarrow.scalar(False if family == "bool" else 0, column.type)
+        elements = column.fill_null(zero).to_numpy(zero_copy_only=False)
+    else:
+        return None
+    return _column(kind, elements, column.is_null().to_numpy(zero_copy_only=False))
 
 
-def _polars_frame(frame: Any) -> Parts:
-    return [*((f"[{column.name!r}]", column) for column in frame.get_columns()), (".columns", frame.columns)]
+def _arrow_texts(pyarrow: Any, column: Any) -> dict[str, bytes]:
+    filled = column.cast(pyarrow.large_string()).fill_null("")
+    _, offsets, data = pyarrow.concat_arrays(getattr(filled, "chunks", [filled])).buffers()  # compact
+    return {"texts": data.to_pybytes(), "offsets": offsets.to_pybytes()}
+
+
+def _polars_frame(frame: Any) -> Parts | None:
+    return _named(frame.columns, frame.get_columns(), (".columns", frame.columns))
 
 
 def _polars_column(column: Any) -> Parts | None:
     kind = column.dtype
-    name = type(kind).__name__
-    if name in ("String", "Categorical", "Enum") and len(column) <= LISTED_TEXTS_MAX:
-        parts = _column(kind, column.to_list())
-    elif name in _POLARS_NUMBERS:
-        parts = _column(kind, column.fill_null(strategy="zero").to_numpy(), column.is_null().to_numpy())
-    elif name in ("Date", "Datetime", "Duration"):
-        parts = _column(kind, column.to_numpy())
+    family = type(kind).__name__
+    if family == "Object" or (family in _POLARS_TEXTS and len(column) <= LISTED_ROWS_MAX):
+        return [*_column(kind, column.to_list()), (".name", column.name)]
+    if family in _POLARS_TEXTS:
+        filled = column.cast(str).fill_null("")
+        elements = {"texts": filled.str.join("").item().encode()}
+        elements["lengths"] = filled.str.len_bytes().to_numpy().tobytes()
+    elif family in _POLARS_NUMBERS or family in _POLARS_TIMES:
+        elements = column.to_physical().fill_null(strategy="zero").to_numpy()
+        if family in _POLARS_TIMES:  # to ask Polars 1.0 for times ends the process under NumPy 2
+            elements = elements.astype(_POLARS_TIMES[family].format(kind))
     else:
         return None
-    return [*parts, (".name", column.name)]
+    return [*_column(kind, elements, column.is_null().to_numpy()), (".name", column.name)]
 
 
+_ARROW_TEXTS = {"string", "large_string", "string_view"}
+_ARROW_NUMBERS = {"bool", "int", "uint", "float", "double", "date", "timestamp", "duration"}
+_POLARS_TEXTS = {"String", "Categorical", "Enum"}
+_POLARS_TIMES = {
+    "Date": "M8[D]",
+    "Datetime": "M8[{.time_unit}]",
+    "Duration": "m8[{.time_unit}]",
+    "Time": "m8[ns]",
+}
 _POLARS_NUMBERS = {"Boolean", "Float32", "Float64"}
 _POLARS_NUMBERS |= {f"{sign}Int{bits}" for sign in ("", "U") for bits in (8, 16, 32, 64)}
 
@@ -192,7 +244,9 @@ _BY_NAME: dict[tuple[str, str], Callable[[Any], Parts | None]] = {
         ("pandas", "DataFrame", _frame),
         ("pandas", "Series", _series),
         ("pandas", "Index CategoricalIndex DatetimeIndex TimedeltaIndex", _index),
+        ("pandas", "RangeIndex", _range),
         ("pandas", "MultiIndex", _levels),
+        ("pandas", "DatetimeArray", _zoned),
         ("pandas", "IntegerArray FloatingArray BooleanArray", _nullable),
         ("pandas", "Categorical", _categorical),
         ("pandas", "StringArray", _texts),

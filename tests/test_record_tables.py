@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import datetime
 from collections.abc import Callable
 from pathlib import Path
@@ -13,15 +14,16 @@ import polars as pl
 import pyarrow as pa
 import pytest
 
-from cloudburst_nb import tabular
-from cloudburst_nb.content import content_of
+from cloudburst_nb import content, tabular
+from cloudburst_nb.content import content_of, pack_tree
 from cloudburst_nb.packaging import pack
+from cloudburst_nb.records.difference import Tolerance
 from cloudburst_nb.records.showing import show
 from cloudburst_nb.sameness import fingerprint
 from cloudburst_runtime.values import decode, encode
 from tests.test_record_arrays import CLOSE, told
 
-DAY = datetime.datetime(2020, 1, 1)
+DAY = datetime.datetime(1970, 1, 1)
 COLUMNS: dict[str, list[Any]] = {
     "price": [1.0, 2.0, 3.0, None],
     "name": ["a", "b", "c", None],
@@ -125,14 +127,14 @@ def test_blocks_do_not_count(width: int) -> None:
 
 
 def test_a_wide_frame_is_compared_type_by_type() -> None:
-    old = pd.DataFrame(np.zeros((2, 1_200))).assign(label=["a", "b"])
+    old = pd.DataFrame(np.zeros((2, 1_200))).assign(label=pd.array(["a", "b"], "string"))
     new = old.copy()
     new.iloc[1, 700], new.iloc[0, -1] = 2.0, "x"
     assert [each.partition(" (")[0] for each in told(old, new)] == [
         ".iloc[:, 1200][0]: 'a' → 'x'",
         "(float64 columns)[700, 1]: 0.0 → 2.0",
     ]
-    assert told(old.astype({3: "i8"}), old.astype({4: "i8"}))
+    assert told(old.astype({1100: "i8"}), old.astype({1101: "i8"}), Tolerance(relative=0.01))
 
 
 def test_columns_of_one_name_are_each_compared() -> None:
@@ -183,6 +185,13 @@ OTHERS: dict[str, tuple[Any, Any]] = {
     "Polars' enum": tuple(pl.Series(["a"], dtype=pl.Enum(["a", unused])) for unused in "bc"),
     "long texts": tuple(pl.Series(["a"] * 100_000 + [last]) for last in "bc"),
     "Arrow's long texts": tuple(pa.array(["a"] * 100_000 + [last]) for last in "bc"),
+    "type of a nullable": tuple(pd.array(["a"], pd.StringDtype("pyarrow", gap)) for gap in (np.nan, pd.NA)),
+    "order of levels": tuple(pd.MultiIndex([["a"]], [[0]], sortorder=order) for order in (None, 0)),
+    "name of a range": tuple(pd.RangeIndex(2, name=name) for name in "ab"),
+    "step of a range": tuple(pd.RangeIndex(0, 9, step) for step in (2, 3)),
+    "Arrow's earliest time": tuple(pa.array([time], pa.timestamp("ns")) for time in (-(2**63), None)),
+    "Polars' longest time": tuple(pl.Series([time], dtype=pl.Duration("ns")) for time in (-(2**63), None)),
+    "type of a row's field": tuple(np.zeros(1, [("a", kind)])[0] for kind in ("S3", "S5")),
     "mask": tuple(np.ma.array([1], mask=[is_hidden]) for is_hidden in (True, False)),
     "what a mask hides": tuple(np.ma.array([number], mask=[True]) for number in (1, 2)),
     "fill value": tuple(np.ma.array([1], fill_value=number) for number in (1, 2)),
@@ -196,7 +205,66 @@ def test_all_that_a_function_could_see_counts(what: str) -> None:
     one, other = OTHERS[what]
     assert digest(one) != digest(other)
     assert told(one, other, CLOSE)
-    assert told(one, one) == []
+    assert told(one, copy.deepcopy(one)) == []
+
+
+def test_objects_in_a_frame_of_polars_are_looked_into() -> None:
+    old, new = (pl.DataFrame({"o": pl.Series([{"score": score}], dtype=pl.Object)}) for score in (1, 2))
+    assert told(old, new) == ["['o'][0]['score']: 1 → 2"]
+
+
+@pytest.mark.parametrize("rows", [1, 20_000])
+@pytest.mark.parametrize("labels", [["cat", "dog"], [7, 8], [0.5, 0.75]])
+def test_no_tolerance_makes_one_label_the_next(rows: int, labels: list[Any]) -> None:
+    for made in (pd.Categorical.from_codes, lambda codes, labels: pd.MultiIndex([labels], [codes])):
+        old, new = (made([code] * rows, labels) for code in (0, 1))
+        assert told(old, new, Tolerance(absolute=1))
+
+
+def test_categories_times_and_ranges_are_told_as_they_are_shown() -> None:
+    old, new = (pd.Series(pd.Categorical([name], ["cat", "dog"])) for name in ("cat", None))
+    assert told(old, new) == ["[0]: 'cat' → None"]
+    old, new = (pd.Series(pd.to_datetime([day], utc=True).as_unit("ns")) for day in ("2020", "2021"))
+    assert told(old, new) == ["[0]: 2020-01-01T00:00:00.000000000 → 2021-01-01T00:00:00.000000000"]
+    assert told(pd.RangeIndex(2), pd.RangeIndex(3)) == [".stop: 2 → 3"]
+
+
+TEXTS: dict[str, tuple[Any, Any]] = {
+    "Arrow": (pa.array, pa.chunked_array),
+    "Polars": (pl.Series, lambda parts: pl.concat(parts, rechunk=False)),
+    "categories": (lambda texts: pl.Series(texts, dtype=pl.Categorical), pl.concat),
+}
+
+
+@pytest.mark.parametrize("library", TEXTS)
+def test_many_texts_are_bytes_whatever_their_chunks(library: str) -> None:
+    made, joined = TEXTS[library]
+    many = ["é", None] * 10_000
+    whole = made(["before", *many, "ab", "c"])[1:]
+    assert digest(joined([whole])) == digest(joined([made(many), made(["ab", "c"])]))
+    assert len(pack_tree(content_of(whole).tree)) < 1_000
+    ends = (["ab", "c"], ["a", "bc"], ["ab", "d"], ["abc", ""], ["abc", None])
+    assert len({digest(made(many + end)) for end in ends}) == len(ends)
+
+
+@pytest.mark.parametrize("made", [pd.DataFrame, pl.DataFrame])
+def test_a_wide_frame_has_few_parts(made: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(content, "PARTS_MAX", 100)
+    assert told(made(np.zeros((1, 500))), made(np.ones((1, 500))))
+
+
+def test_the_attrs_are_not_copied_for_each_column() -> None:
+    class Counted:
+        copies = 0
+
+        def __deepcopy__(self, _: Any) -> Counted:
+            Counted.copies += 1
+            return self
+
+    frame = pd.DataFrame(COLUMNS)
+    frame.attrs["large"] = Counted()
+    digest(frame)
+    assert Counted.copies == 0
 
 
 def test_what_cannot_be_taken_apart_is_compared_as_it_is_pickled(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -252,8 +320,10 @@ def test_derived_arrays_are_compared_by_their_elements(kind: str, tmp_path: Path
     assert difference.startswith(expected)
 
 
-def test_to_print_a_masked_array_does_not_change_it() -> None:
-    printed, other = (np.ma.array([1.0], mask=[True]) for _ in range(2))
-    repr(printed)
+@pytest.mark.parametrize("dtype", ["f8", "f4", "f2", "i1", "U1", "O"])
+def test_to_print_a_masked_array_does_not_change_it(dtype: str) -> None:
+    printed, other = (np.ma.array([1.0], dtype, mask=[True]) for _ in range(2))
+    with np.errstate(all="ignore"):
+        repr(printed)
     assert digest(printed) == digest(other)
     assert other._fill_value is None

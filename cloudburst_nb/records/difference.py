@@ -20,6 +20,7 @@ from cloudburst_nb.records.showing import (
     SHOWN_PARTS_MAX,
     are_contents,
     array_of,
+    element_text,
     kind_name,
     show,
 )
@@ -301,7 +302,7 @@ def _first_apart(np: Any, mine: Any, theirs: Any, apart: Any, shape: list[int], 
     place = [int(step) for step in np.unravel_index(first, shape)] if shape else ""
     count = f"{int(apart.sum()):,} of {len(mine):,} elements differ"
     told = "" if len(mine) == 1 else f" ({count}{_most(np, mine, theirs)})"
-    return Difference(f"{path}{place}", str(mine[first].item()), f"{theirs[first].item()}{told}")
+    return Difference(f"{path}{place}", element_text(mine[first]), element_text(theirs[first]) + told)
 
 
 def _distance(np: Any, mine: Any, theirs: Any) -> Any:

@@ -127,8 +127,13 @@ def _beginning(dtype: str, shape: list[int], data: Any) -> str:
     found = array_of(dtype, [-1], data)
     if found is None:
         return ""
-    shown = ", ".join(sendable(str(part.item())) for part in found[:SHOWN_PARTS_MAX])
+    shown = ", ".join(sendable(element_text(part)) for part in found[:SHOWN_PARTS_MAX])
     return f": {shown}{', …' if len(found) > SHOWN_PARTS_MAX else ''}"
+
+
+def element_text(element: Any) -> str:
+    """An element of an array; Python would make a mere number of a time in nanoseconds."""
+    return str(element if element.dtype.kind in "mM" else element.item())
 
 
 def array_of(dtype: str, shape: list[int], data: bytes | None) -> Any:
