@@ -9,7 +9,7 @@ import pytest
 from sklearn.tree import DecisionTreeRegressor
 
 from cloudburst_nb.content import content_of
-from cloudburst_nb.records.difference import EXACT, Tolerance, differences
+from cloudburst_nb.records.difference import EXACT, Tolerance, content_differences, differences
 from cloudburst_nb.records.showing import show
 
 FIELDS = [("flag", "u1"), ("weight", "f8")]
@@ -24,9 +24,7 @@ CLOSE = Tolerance(absolute=1e-6)
 
 
 def told(old: Any, new: Any, tolerance: Tolerance = EXACT) -> list[str]:
-    mine, theirs = content_of(old), content_of(new)
-    blobs = mine.blobs.__getitem__, theirs.blobs.__getitem__
-    return [str(each) for each in differences(mine.tree, theirs.tree, tolerance, blobs)]
+    return [str(each) for each in content_differences(content_of(old), content_of(new), tolerance)]
 
 
 def changed(dtype: Any, by: float, count: int = 3) -> tuple[Any, Any]:
@@ -140,6 +138,18 @@ def test_a_number_that_is_no_character_is_compared_as_bytes(dtype: Any) -> None:
     old, new = (np.array([number], "<u4").view(dtype) for number in (0x61, 0x110000))
     [difference] = told(old, new)
     assert difference.startswith("array of shape (1,)")
+
+
+def test_in_a_text_that_is_a_value_fractions_have_the_tolerance_and_whole_numbers_none() -> None:
+    wide = Tolerance(relative=0.01)
+    assert told(["mean -0.5001 of 7"], ["mean -0.5002 of 7"], wide) == []
+    for old, new in (("0.5", "0.6"), ("user 1500", "user 1501"), ("1.2.300", "1.2.301"), ("a 0.5", "b 0.5")):
+        assert len(told(old, new, wide)) == 1
+
+
+def test_a_difference_in_a_padded_line_is_told_with_its_label() -> None:
+    old, new = (f"head\nR-squared:{number:>60}\n" for number in (127.6, 127.4))
+    assert told(old, new) == ["…'R-squared:  127.6'… → …'R-squared:  127.4'…"]
 
 
 @pytest.mark.parametrize("kind", [complex, np.complex128])

@@ -28,7 +28,7 @@ from cloudburst_nb.records.errors import RecordError
 from cloudburst_nb.records.record import Record, read
 from cloudburst_nb.records.recording import packages
 from cloudburst_nb.records.replaying import Replay, Replayed, undisturbed
-from cloudburst_runtime.config import Config
+from cloudburst_runtime.config import THREAD_VARIABLES, Config
 from cloudburst_runtime.executor.printed import Streams
 
 from .errors import UsageError
@@ -92,7 +92,7 @@ def replay_of(record: Record, tolerance: Tolerance = EXACT) -> Outcome:
     outcome, free = Outcome(), cells_that_may_differ(record)
     printed = _captured(Config().printed_bytes_max)
     with in_its_folder(record), undisturbed(), _interrupts() as interrupts, printed as streams:
-        replay = Replay(record, streams)
+        replay = Replay(record, streams, tolerance=tolerance)
         for replayed in replay.all():
             if interrupts:
                 raise KeyboardInterrupt
@@ -187,7 +187,8 @@ def replay_command(arguments: argparse.Namespace) -> int:
         raise UsageError(str(error)) from None
     if arguments.speed:
         return _speed(record, arguments.json)
-    outcome = replay_of(record, Tolerance(arguments.rtol, arguments.atol))
+    with _its_threads(record):
+        outcome = replay_of(record, Tolerance(arguments.rtol, arguments.atol))
     if arguments.json:
         print(json.dumps(_told(outcome)))
     else:
@@ -200,6 +201,23 @@ def _begin_again() -> NoReturn:
     sys.stdout.flush()
     os.environ[HASH_SEED] = OF_EXECUTORS
     os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])
+
+
+@contextlib.contextmanager
+def _its_threads(record: Record) -> Iterator[None]:
+    """Libraries take as many threads as in the executors, for a sum depends on how it is split.
+
+    They look when they are imported, which none is by now. Of several runtimes the last one counts.
+    """
+    before = {name: os.environ.pop(name) for name in THREAD_VARIABLES if name in os.environ}
+    threads = record.runtimes[-1].threads if record.runtimes else 1
+    os.environ.update(dict.fromkeys(THREAD_VARIABLES, str(threads)))
+    try:
+        yield
+    finally:
+        for name in THREAD_VARIABLES:
+            os.environ.pop(name, None)
+        os.environ.update(before)
 
 
 def _speed(record: Record, as_json: bool) -> int:

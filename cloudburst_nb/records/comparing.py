@@ -15,7 +15,14 @@ from itertools import islice, zip_longest
 from typing import Any, Literal, TypeAlias
 
 from cloudburst_nb.content import Content
-from cloudburst_nb.records.difference import EXACT, Difference, Tolerance, differences
+from cloudburst_nb.records.difference import (
+    EXACT,
+    Difference,
+    Tolerance,
+    content_differences,
+    differences,
+    text_differences,
+)
 from cloudburst_nb.records.divergence import Divergence, result_of, where_of
 from cloudburst_nb.records.format import Called, Cell, Kept, KeptFailure, KeptStep, Shown
 from cloudburst_nb.records.record import Record
@@ -26,7 +33,6 @@ TAG = "nondeterministic"
 INJECTED_TAG = "injected-parameters"
 """Papermill's, of the cell that sets what a run was given."""
 DIFFERENCES_SHOWN_MAX = 5
-NUMBER = re.compile(r"(?<![\w.])[-+]?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?(?![\w.]*\w)")
 TIMES = re.compile(
     r"^(?:CPU times: .*|Wall time: .*|(?:Compiler|Parser) *: \d.*|The slowest run took .*"
     r"|.* per loop \(mean ± std\. dev\. of .*)\n?",
@@ -157,27 +163,7 @@ def _shown(then: Record, now: Record, old: Shown, new: Shown, tolerance: Toleran
         trees = then.tree(old.content), now.tree(new.content)
         yield from differences(*trees, tolerance, (then.blob, now.blob))
     else:
-        one, other = (TIMES.sub("", shown.text) for shown in (old, new))
-        if not same_text(one, other, tolerance):
-            yield from differences(one, other)
-
-
-def same_text(old: str, new: str, tolerance: Tolerance = EXACT) -> bool:
-    """Whether two texts are equal, but for numbers that are within the tolerance.
-
-    Examples
-    --------
-    >>> same_text("loss 0.501", "loss 0.502", Tolerance(relative=0.01))
-    True
-    >>> same_text("loss 0.501", "gain 0.501", Tolerance(relative=0.01))
-    False
-    """
-    if old == new:
-        return True
-    if not tolerance or NUMBER.split(old) != NUMBER.split(new):
-        return False
-    pairs = zip(NUMBER.findall(old), NUMBER.findall(new), strict=True)
-    return all(tolerance.allows(float(one), float(other)) for one, other in pairs)
+        yield from text_differences(TIMES.sub("", old.text), TIMES.sub("", new.text), tolerance)
 
 
 # ---------------------------------------------------------------- why: functions and calls
@@ -262,8 +248,7 @@ def _values(
         return
     if old.digest == new.digest:
         return
-    one, other = _content(then, old), _content(now, new)
-    found = differences(one.tree, other.tree, tolerance, (one.blobs.__getitem__, other.blobs.__getitem__))
+    found = content_differences(_content(then, old), _content(now, new), tolerance)
     yield from map(str, islice(found, DIFFERENCES_SHOWN_MAX))
 
 

@@ -12,11 +12,10 @@ from collections.abc import Callable, Iterator
 from itertools import chain, product, zip_longest
 from typing import Any, NamedTuple, TypeAlias
 
-from cloudburst_nb.content import Tree, digest_of, pack_tree
+from cloudburst_nb.content import Content, Tree, digest_of, pack_tree
 from cloudburst_nb.entwined import followed, is_link, may_have_links, opened
 from cloudburst_nb.records.showing import (
     MISSING,
-    SHOWN_CHARACTERS_MAX,
     SHOWN_PARTS_MAX,
     are_contents,
     array_of,
@@ -24,8 +23,8 @@ from cloudburst_nb.records.showing import (
     kind_name,
     show,
 )
+from cloudburst_nb.records.wording import FRACTION, NUMBER, excerpts, is_close
 
-CONTEXT_CHARACTERS = 24
 PATH_CHARACTERS_MAX = 160
 """A longer way through a graph is told without its middle."""
 OUTLINE_LINKS_MAX = 2
@@ -99,6 +98,27 @@ def differences(
     return _Comparison(tolerance, blobs).of_contents(old, new, path)
 
 
+def content_differences(old: Content, new: Content, tolerance: Tolerance = EXACT) -> Iterator[Difference]:
+    """As `differences`, of contents that have their long data with them."""
+    return differences(old.tree, new.tree, tolerance, (old.blobs.__getitem__, new.blobs.__getitem__))
+
+
+def text_differences(
+    old: str, new: str, tolerance: Tolerance = EXACT, path: str = ""
+) -> Iterator[Difference]:
+    """Where two printed texts part, unless they are equal but for numbers within the tolerance.
+
+    Examples
+    --------
+    >>> [*text_differences("loss 501", "loss 502", Tolerance(relative=0.01))]
+    []
+    >>> print(*text_differences("loss 0.501", "gain 0.501", Tolerance(relative=0.01)))
+    'loss 0.501' → 'gain 0.501'
+    """
+    if old != new and not (tolerance and is_close(old, new, tolerance.allows, NUMBER)):
+        yield Difference(path, *excerpts(old, new))
+
+
 class _Comparison:
     def __init__(self, tolerance: Tolerance, blobs: tuple[Blobs, Blobs] | None) -> None:
         self.tolerance = tolerance
@@ -145,7 +165,8 @@ class _Comparison:
 
     def _plain(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
         if isinstance(old, str) and isinstance(new, str):
-            yield Difference(path, *_texts(old, new))
+            if not (self.tolerance and is_close(old, new, self.tolerance.allows, FRACTION)):
+                yield Difference(path, *excerpts(old, new))
         elif pack_tree(old) != pack_tree(new):
             shown = self._shown(old, new)
             if shown[0] == shown[1]:  # 1 and 1.0 read differently; an array and a list of the same may not
@@ -372,21 +393,6 @@ def _way(label: str) -> str:
 def _shortened(path: str) -> str:
     half = PATH_CHARACTERS_MAX // 2
     return path if len(path) <= PATH_CHARACTERS_MAX else f"{path[: half - 1]}…{path[-half:]}"
-
-
-def _texts(old: str, new: str) -> tuple[str, str]:
-    """Two texts from a little before where they part."""
-    if max(len(old), len(new)) <= SHOWN_CHARACTERS_MAX and "\n" not in old + new:
-        return repr(old), repr(new)
-    parted = next((i for i, pair in enumerate(zip(old, new, strict=False)) if pair[0] != pair[1]), None)
-    at = min(len(old), len(new)) if parted is None else parted
-    start = max(old.rfind("\n", 0, at) + 1, at - CONTEXT_CHARACTERS)
-    return _excerpt(old, start), _excerpt(new, start)
-
-
-def _excerpt(text: str, start: int) -> str:
-    line = text[start : start + SHOWN_CHARACTERS_MAX // 2].split("\n")[0]
-    return f"{'…' if start else ''}{line!r}{'…' if start + len(line) < len(text) else ''}"
 
 
 def _listed(parts: list[str]) -> str:

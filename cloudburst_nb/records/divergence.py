@@ -13,7 +13,7 @@ from itertools import islice
 from typing import Any, NamedTuple
 
 from cloudburst_nb.content import content_of
-from cloudburst_nb.records.difference import Tolerance, differences
+from cloudburst_nb.records.difference import Tolerance, content_differences, text_differences
 from cloudburst_nb.records.format import Called, Kept, KeptFailure, KeptStep
 from cloudburst_nb.records.knowing import Knowing
 from cloudburst_nb.records.outputs import plain
@@ -97,9 +97,10 @@ def _judged(record: Record, replayed: Replayed, tolerance: Tolerance) -> tuple[s
         details = tuple(_between(record, replayed, outcome.value, tolerance))
         if details:
             return "it returned something else (then → now)", details
-    before, after = plain(step.stdout), plain(outcome.stdout)
-    if before != after:
-        details = tuple(map(str, differences(before, after, path="stdout")))
+    details = tuple(
+        map(str, text_differences(plain(step.stdout), plain(outcome.stdout), tolerance, "stdout"))
+    )
+    if details:
         return "it printed something else (then → now)", details
     return "", ()
 
@@ -111,8 +112,7 @@ def _between(record: Record, replayed: Replayed, value: Value | None, tolerance:
     now = content_of(decode(value))
     if now.digest == kept.digest:
         return
-    then = record.content(kept)
-    found = differences(then.tree, now.tree, tolerance, (then.blobs.__getitem__, now.blobs.__getitem__))
+    found = content_differences(record.content(kept), now, tolerance)
     yield from map(str, islice(found, DIFFERENCES_SHOWN_MAX))
 
 

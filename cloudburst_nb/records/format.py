@@ -139,6 +139,7 @@ class Runtime(Entry, tag="runtime"):
     executors_min: int
     executors_max: int
     policy: str
+    threads: int = 1
 
 
 class Function(Entry, tag="function"):

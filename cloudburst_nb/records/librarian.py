@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from types import SimpleNamespace
 from typing import Any
 
-from cloudburst_nb.content import content_of
-from cloudburst_nb.records.difference import differences
+from cloudburst_nb.content import Content, content_of
+from cloudburst_nb.records.difference import EXACT, Tolerance, content_differences
 from cloudburst_nb.records.format import KeptSeen
 from cloudburst_nb.records.record import Record
 from cloudburst_nb.records.showing import show
@@ -50,6 +50,8 @@ class Librarian(UserLibrary):
     ----------
     record
         Where the answers are.
+    tolerance
+        How far numbers may be apart in what is put or sent.
 
     Attributes
     ----------
@@ -57,10 +59,11 @@ class Librarian(UserLibrary):
         How the present call left the way that it took then; empty as long as it has not.
     """
 
-    def __init__(self, record: Record) -> None:
+    def __init__(self, record: Record, tolerance: Tolerance = EXACT) -> None:
         core: Any = SimpleNamespace(name="replay", clock=HybridClock(0))
         super().__init__(core, self._refuse, lambda done, timeout: done())
         self._record = record
+        self._tolerance = tolerance
         self._left: list[KeptSeen] = []
         self._level = "lww"
         self._passes = False
@@ -137,10 +140,8 @@ class Librarian(UserLibrary):
             then = self._next("delete", [arguments[0]])
         else:
             then = self._next("send", [arguments[0]])
-            self._check(
-                f"it sends to {arguments[0]}", self._record.content(then.mail[0][1]).tree,
-                content_of(decode(arguments[1])).tree,
-            )  # fmt: skip
+            before = self._record.content(then.mail[0][1])
+            self._check(f"it sends to {arguments[0]}", before, content_of(decode(arguments[1])))
         if then.failure is not None:
             raise ErrorKinds.revive(then.failure.kind, then.failure.message)
         return None
@@ -150,11 +151,11 @@ class Librarian(UserLibrary):
         made = type(lattice).__name__
         if made != kind and not (made in PLAIN and kind in PLAIN):
             self._stray(f"it puts a {made} into {key!r}, where it put a {kind} then")
-        before = content_of(self._record.revealed(then.lattices[0])).tree
-        self._check(f"it puts into {key!r}", before, content_of(reveal(lattice)).tree)
+        before = content_of(self._record.revealed(then.lattices[0]))
+        self._check(f"it puts into {key!r}", before, content_of(reveal(lattice)))
 
-    def _check(self, what: str, before: Any, now: Any) -> None:
-        for difference in differences(before, now):
+    def _check(self, what: str, before: Content, now: Content) -> None:
+        for difference in content_differences(before, now, self._tolerance):
             self._stray(f"{what} something else: {difference}")
 
     @property

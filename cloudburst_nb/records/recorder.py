@@ -395,7 +395,9 @@ class WatchedShell:
 
 
 def _runtime(client: int, config: Config) -> Runtime:
-    return Runtime(client, config.seed, config.executors_min, config.executors_max, config.policy)
+    return Runtime(
+        client, config.seed, config.executors_min, config.executors_max, config.policy, config.threads
+    )
 
 
 def _dag(client: int, spec: DagSpec) -> Dag:

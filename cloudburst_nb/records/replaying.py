@@ -21,6 +21,7 @@ from typing import Any
 import msgspec
 
 from cloudburst_nb.coroutines import completed
+from cloudburst_nb.records.difference import EXACT, Tolerance
 from cloudburst_nb.records.errors import RecordError
 from cloudburst_nb.records.format import Called, Kept, KeptArgs, KeptSeen, KeptStep
 from cloudburst_nb.records.librarian import Librarian, Strayed
@@ -158,6 +159,8 @@ class Replay:
         What is printed goes there; None: it shows itself.
     wrap
         What to make of each function before it is called, such as one that starts a debugger.
+    tolerance
+        How far numbers may be apart in what a step puts or sends.
 
     Attributes
     ----------
@@ -168,6 +171,7 @@ class Replay:
     record: Record
     streams: Streams | None = None
     wrap: Wrap | None = None
+    tolerance: Tolerance = EXACT
     instead: dict[str, str] = field(default_factory=dict)
     _sandboxes: dict[tuple[int, str], _Sandbox] = field(default_factory=dict)
     _functions: dict[tuple[int, str, int], FunctionSpec] = field(default_factory=dict)
@@ -267,7 +271,7 @@ class Replay:
             runtime = self.record.runtime_of(call)
             seeds = None if runtime is None or runtime.seed is None else seeding.Seeds(runtime.seed)
             streams: Any = _Silent() if self.streams is None else self.streams
-            found = self._sandboxes[place] = _Sandbox(Librarian(self.record), streams, seeds)
+            found = self._sandboxes[place] = _Sandbox(Librarian(self.record, self.tolerance), streams, seeds)
             found.wrap = self.wrap
         return found
 

@@ -152,7 +152,8 @@ def measure(record: Record) -> Measured:
     measured = Measured()
     for runtime in record.runtimes:
         executors = (runtime.executors_min, runtime.executors_max)
-        with up(executors, policy=runtime.policy, seed=runtime.seed) as client, _recorded(client):
+        client = up(executors, threads=runtime.threads, policy=runtime.policy, seed=runtime.seed)
+        with client, _recorded(client):
             _Rerun(record, client, runtime.client, measured).run()
     return measured
 

@@ -181,6 +181,22 @@ def test_a_replay_is_in_the_notebooks_folder_and_lets_differ_what_may(tmp_path: 
     assert (again.returncode, again.stdout) == (0, f"2 calls, 2 functions executed: {told}"), again.stderr
 
 
+def test_a_replay_has_as_many_threads_as_the_executors_had(tmp_path: Path) -> None:
+    threads = (
+        "%%cloudburst\ndef threads():\n    import numpy, os, threadpoolctl\n"
+        "    pools = [pool['num_threads'] for pool in threadpoolctl.threadpool_info()]\n"
+        "    return os.environ.get('POLARS_MAX_THREADS'), pools"
+    )
+    for count, others in ((1, "2"), (3, "1")):
+        start = f"%load_ext cloudburst_nb\nimport cloudburst_nb as cb\ncb.up(1, threads={count});"
+        assert (
+            cloudburst("record", save(tmp_path / "nb.ipynb", start, threads, "threads().get()")).returncode
+            == 0
+        )
+        again = cloudburst("replay", tmp_path / "nb.record", env=environment(OPENBLAS_NUM_THREADS=others))
+        assert again.returncode == 0, again.stdout
+
+
 def test_an_interrupt_ends_a_replay_and_is_no_divergence(tmp_path: Path) -> None:
     stop = (
         "%%cloudburst\ndef stop(x):\n    import os, signal\n"

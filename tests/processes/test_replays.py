@@ -27,6 +27,7 @@ from cloudburst_nb.headless import replays
 from cloudburst_nb.headless.replays import replay, replay_of
 from cloudburst_nb.records import again, speed
 from cloudburst_nb.records.comparing import first_divergence
+from cloudburst_nb.records.difference import Tolerance
 from cloudburst_nb.records.errors import RecordError
 from cloudburst_nb.records.record import read
 from cloudburst_nb.records.recorder import Recorder, WatchedShell
@@ -490,6 +491,26 @@ def test_a_call_that_asks_for_something_else_has_strayed(tmp_path: Path) -> None
     read_other, put_other = replay(tmp_path / "r").divergences
     assert read_other.what == "it wants to read 'second', where it did read 'first' then"
     assert put_other.what == "it puts into 'k' something else: 'first' → 'second'"
+
+
+@pytest.mark.parametrize("way", ["print", "put", "send", "text"])
+def test_the_tolerance_holds_for_all_that_a_function_gives(tmp_path: Path, way: str) -> None:
+    notebook = os.getpid()
+
+    def giving(cloudburst: Any) -> str | None:
+        loss = 0.5 + (os.getpid() == notebook) * 1e-9
+        if way == "print":
+            print("loss", loss)
+        elif way == "put":
+            cloudburst.put("losses", np.full(1000, loss))
+        elif way == "send":
+            cloudburst.send(cloudburst.getid(), np.full(1000, loss))
+        return f"loss {loss}" if way == "text" else None
+
+    with cb.record(tmp_path / "r"):
+        cb.function(giving)().get()
+    assert len(replay(tmp_path / "r").divergences) == 1
+    assert replay(tmp_path / "r", Tolerance(relative=1e-6)).divergences == []
 
 
 def test_two_runs_differ_first_where_an_argument_does(tmp_path: Path) -> None:

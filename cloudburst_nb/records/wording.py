@@ -1,0 +1,49 @@
+"""Where two texts differ, and whether they do but for their numbers.
+
+Law: texts in, texts out.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+from cloudburst_nb.records.showing import SHOWN_CHARACTERS_MAX
+
+CONTEXT_CHARACTERS = 24
+NUMBER = re.compile(r"(?<![\w.])[-+]?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?(?![\w.]*\w)")
+FRACTION = re.compile(r"(?<![\w.])[-+]?\d+\.\d+(?:[eE][-+]?\d+)?(?![\w.]*\w)")
+"""In a text that is a value, a whole number is rather a name than a result."""
+PADDING = re.compile(" {3,}")
+
+
+def is_close(old: str, new: str, allows: Callable[[float, float], bool], numbers: re.Pattern[str]) -> bool:
+    """Whether two texts are equal but for such ``numbers``, each pair of which is allowed.
+
+    Examples
+    --------
+    >>> import math
+    >>> [is_close("loss 0.5", new, math.isclose, NUMBER) for new in ("loss 0.50", "loss 0.6", "gain 0.5")]
+    [True, False, False]
+    """
+    if numbers.split(old) != numbers.split(new):
+        return False
+    pairs = zip(numbers.findall(old), numbers.findall(new), strict=True)
+    return all(allows(float(one), float(other)) for one, other in pairs)
+
+
+def excerpts(old: str, new: str) -> tuple[str, str]:
+    """Two texts from a little before where they part."""
+    if max(len(old), len(new)) <= SHOWN_CHARACTERS_MAX and "\n" not in old + new:
+        return repr(old), repr(new)
+    parted = next((i for i, pair in enumerate(zip(old, new, strict=False)) if pair[0] != pair[1]), None)
+    at = min(len(old), len(new)) if parted is None else parted
+    line = PADDING.sub("  ", old[old.rfind("\n", 0, at) + 1 : at])
+    is_cut = len(line) > CONTEXT_CHARACTERS or "\n" in old[:at]
+    before = line[-CONTEXT_CHARACTERS:]
+    return _excerpt(before + old[at:], is_cut), _excerpt(before + new[at:], is_cut)
+
+
+def _excerpt(text: str, is_cut: bool) -> str:
+    line = text[: SHOWN_CHARACTERS_MAX // 2].split("\n")[0]
+    return f"{'…' if is_cut else ''}{line!r}{'…' if len(line) < len(text) else ''}"
