@@ -205,7 +205,8 @@ def _add_records(commands: Any) -> None:
         "verify",
         help="execute a notebook and compare what it shows with a record",
         description="Execute a notebook as it was recorded, compare what each cell shows by content, and "
-        "print a table. Cells tagged `nondeterministic` are skipped.",
+        "print a table. Cells tagged `nondeterministic` are skipped; of those tagged `compare-text`, values "
+        "are compared as they read.",
         epilog="exit status: 0 all the same; 1 the kernel did not start; 2 bad request; 3 a time was over; "
         "4 something differs; 130 interrupted.",
     )

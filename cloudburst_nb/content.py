@@ -30,6 +30,7 @@ import copyreg
 import functools
 import math
 import types
+from collections import OrderedDict
 from collections.abc import Callable
 from hashlib import blake2b
 from typing import Any, NamedTuple
@@ -40,6 +41,7 @@ from cloudburst_nb import figures, tabular
 from cloudburst_nb.capturing import by_reference
 from cloudburst_nb.entwined import Part, TooLarge, graph_of
 from cloudburst_nb.entwined import Tree as Tree
+from cloudburst_nb.steady import steady
 from cloudburst_runtime import tensors
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.lattices.layers import encodable
@@ -246,13 +248,16 @@ class Walk:
             return ["name", _name(value)]
         if isinstance(value, types.FunctionType):
             return ["name", _name(value)] if by_reference(value) else self._function(value)
-        if figures.is_artist(value):
-            return self._artist(value)
-        return self._table(value) or self._object(_unnamed(value))
+        return self._artist(value) if figures.is_artist(value) else self._steady(value)
 
-    def _table(self, value: Any) -> Tree | None:
-        parts = tabular.parts_of(value)
-        return None if parts is None else self._labelled(value, parts)
+    def _steady(self, value: Any) -> Tree:
+        """An object without how it happens to be stored, and without what is another in each run."""
+        if (parts := tabular.parts_of(value)) is not None:
+            return self._labelled(value, parts)
+        tree = self._object(steady(value))
+        if isinstance(value, OrderedDict) and tree[0] == "object":
+            tree[2].append(["order", self.tree([*value])])
+        return tree
 
     def _artist(self, value: Any) -> Tree:
         """Of a figure, or axes, what it shows; all else of matplotlib refers to its whole figure."""
@@ -340,16 +345,6 @@ def _name(value: Any) -> str:
     name = getattr(value, "__qualname__", type(value).__name__)
     module = getattr(value, "__module__", None)
     return name if module in (None, "builtins") else f"{module}.{name}"
-
-
-def _unnamed(value: Any) -> Any:
-    """A styled table of pandas without the name that it has drawn for itself on a page; all else as it is."""
-    module = imported("pandas.io.formats.style", "Styler")
-    if module is None or type(value) is not module.Styler:
-        return value
-    same = object.__new__(module.Styler)  # its own way to make a copy adds templates
-    vars(same).update(vars(value), uuid="")
-    return same
 
 
 def _is_builtin_function(value: object) -> bool:

@@ -1,12 +1,15 @@
-"""What a matplotlib figure shows, as data: two figures with equal data count as equal, whatever their pixels.
+"""What a figure of matplotlib or Plotly shows: two with equal data count as equal, whatever their pixels.
 
-Law: a figure in, plain lists, numbers and arrays out. Fonts, colours and sizes are no data; titles, labels,
-limits, lines, points, areas, images, texts and tables are. So are categories and ticks that were given, but
-not those that matplotlib chooses, by the room that there is.
+Law: a figure in, plain lists, numbers and arrays out. Fonts, colours and sizes are no data, unless they tell
+points apart; titles, labels, limits, lines, points, areas, images, texts and tables are. So are categories
+and ticks that were given, but not those that matplotlib chooses, by the room that there is. Of Plotly's, all
+counts but the template.
 """
 
 from __future__ import annotations
 
+import base64
+import contextlib
 from typing import Any
 
 from cloudburst_runtime.imported import imported
@@ -19,9 +22,43 @@ def is_figure(value: object) -> bool:
 
 
 def is_artist(value: object) -> bool:
-    """Whether a value is a part of matplotlib's figures, or a figure."""
+    """Whether a value is a part of matplotlib's figures, or a figure, also one of Plotly."""
     module = imported("matplotlib.artist", "Artist")
-    return module is not None and isinstance(value, module.Artist)
+    return (module is not None and isinstance(value, module.Artist)) or _is_plotlys(value)
+
+
+def _is_plotlys(value: object) -> bool:
+    module = imported("plotly.basedatatypes", "BaseFigure")
+    return module is not None and isinstance(value, module.BaseFigure)
+
+
+def of_plotly(figure: Any) -> Any:
+    """The data of a figure as Plotly sends it to a page.
+
+    Examples
+    --------
+    >>> of_plotly({"data": [{"y": {"dtype": "u1", "bdata": "AQI="}}], "layout": {"template": "dark"}})
+    {'data': [{'y': array([1., 2.])}], 'layout': {}}
+    """
+    data = _decoded(figure)
+    if isinstance(data, dict) and isinstance(data.get("layout"), dict):
+        data["layout"].pop("template", None)
+        data.pop("config", None)
+    return data
+
+
+def _decoded(part: Any) -> Any:
+    if isinstance(part, list | tuple):
+        return [*map(_decoded, part)]
+    if not isinstance(part, dict):
+        return part
+    if "bdata" in part:
+        import numpy as np
+
+        with contextlib.suppress(KeyError, TypeError, ValueError):
+            shape = [*map(int, str(part.get("shape", -1)).split(","))]
+            return _array(np.frombuffer(base64.b64decode(part["bdata"]), part["dtype"]).reshape(shape))
+    return {name: _decoded(each) for name, each in part.items()}
 
 
 def data_of(artist: Any) -> dict[str, Any] | None:
@@ -35,6 +72,8 @@ def data_of(artist: Any) -> dict[str, Any] | None:
     >>> data_of(figure)["axes"][0]["lines"][0]["y"].tolist()
     [3.0, 4.0]
     """
+    if _is_plotlys(artist):
+        return dict(of_plotly(artist.to_dict()))
     if is_figure(artist):
         title = artist.get_suptitle()
         words = _if_any(
@@ -110,7 +149,14 @@ def _collection(each: Any) -> dict[str, Any]:
         "at": _array(each.get_offsets()),
         "paths": paths,
         "values": None if values is None else _array(values),
+        **_if_varied(
+            sizes=getattr(each, "get_sizes", list)(), colours=each.get_facecolor() if values is None else []
+        ),
     }
+
+
+def _if_varied(**parts: Any) -> dict[str, Any]:
+    return {name: _array(part) for name, part in parts.items() if len(part) > 1 and (part != part[0]).any()}
 
 
 def _patch(patch: Any) -> dict[str, Any]:

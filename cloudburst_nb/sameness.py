@@ -116,8 +116,8 @@ class _Thorough(Walk):
         counts = [code.co_argcount, code.co_posonlyargcount, code.co_kwonlyargcount, code.co_flags]
         return [counts, list(code.co_freevars), list(code.co_cellvars), code.co_exceptiontable, inner]
 
-    def _table(self, value: Any) -> None:
-        return None  # how it lies in memory counts, too
+    def _steady(self, value: Any) -> Tree:
+        return self._object(value)  # a function may look at all of it
 
     def _artist(self, value: Any) -> Tree:
         return self._object(value)  # its colours count, too

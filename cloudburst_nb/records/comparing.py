@@ -8,6 +8,7 @@ is skipped.
 from __future__ import annotations
 
 import re
+from bisect import bisect_left
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from difflib import SequenceMatcher
@@ -25,20 +26,20 @@ from cloudburst_nb.records.difference import (
 )
 from cloudburst_nb.records.divergence import Divergence, result_of, where_of
 from cloudburst_nb.records.format import Called, Cell, Kept, KeptFailure, KeptStep, Shown
+from cloudburst_nb.records.outputs import plain
 from cloudburst_nb.records.record import Record
 from cloudburst_nb.records.replaying import args_of, results_of
 
 TAG = "nondeterministic"
 """A cell with this tag may show something else each time."""
+TEXT_TAG = "compare-text"
+"""Of a cell with this tag, values are compared as they read, and not by their content."""
+FUTURE = "of the future"
 INJECTED_TAG = "injected-parameters"
 """Papermill's, of the cell that sets what a run was given."""
 DIFFERENCES_SHOWN_MAX = 5
-TIMES = re.compile(
-    r"^(?:CPU times: .*|Wall time: .*|(?:Compiler|Parser) *: \d.*|The slowest run took .*"
-    r"|.* per loop \(mean ± std\. dev\. of .*)\n?",
-    re.MULTILINE,
-)
-"""The lines that IPython's ``%time`` and ``%timeit`` print, which are others in every run."""
+WITHIN = re.compile(r"\((?:args|state|made by)\)|\._")
+"""In the path of a difference that lies in how an object is made, and says little to who uses that."""
 
 State: TypeAlias = Literal["same", "different", "skipped", "missing", "new"]
 
@@ -56,7 +57,7 @@ class Row:
     state
         ``same``, ``different``, ``skipped``, ``missing`` or ``new``.
     details
-        What is different, one place a line.
+        What is different, one place a line; of one that is the same, what could not be compared.
     """
 
     number: int
@@ -141,10 +142,12 @@ def _row(then: Record, now: Record, old: Cell | None, new: Cell | None, toleranc
     if TAG in old.tags or TAG in new.tags:
         return Row(new.number, new.source, "skipped")
     details = tuple(islice(_cells(then, now, old, new, tolerance), DIFFERENCES_SHOWN_MAX))
-    return Row(new.number, new.source, "different" if details else "same", details)
+    unknown = {f"not compared but for its kind: {shown.text}" for shown in new.outputs if shown.is_unknown}
+    return Row(new.number, new.source, "different" if details else "same", details or (*sorted(unknown),))
 
 
 def _cells(then: Record, now: Record, old: Cell, new: Cell, tolerance: Tolerance) -> Iterator[str]:
+    by_text = TEXT_TAG in (*old.tags, *new.tags)
     for index, (one, other) in enumerate(zip_longest(old.outputs, new.outputs), 1):
         place = f"output {index}, " if max(len(old.outputs), len(new.outputs)) > 1 else ""
         if one is None or other is None:
@@ -152,18 +155,59 @@ def _cells(then: Record, now: Record, old: Cell, new: Cell, tolerance: Tolerance
             assert shown is not None
             yield f"{place}{shown.kind}: {'new' if one is None else 'missing'}: {shown.text[:100]!r}"
         else:
-            for difference in _shown(then, now, one, other, tolerance):
+            for difference in _shown(then, now, one, other, tolerance, by_text):
                 yield f"{place}{other.kind} {difference}"
 
 
-def _shown(then: Record, now: Record, old: Shown, new: Shown, tolerance: Tolerance) -> Iterator[Difference]:
+def _shown(
+    then: Record, now: Record, old: Shown, new: Shown, tolerance: Tolerance, by_text: bool
+) -> Iterator[Difference | str]:
     if old.kind != new.kind:
         yield Difference("", f"{old.kind} {old.text[:60]!r}", f"{new.kind} {new.text[:60]!r}")
-    elif old.content and new.content:
+    elif old.content and new.content and not (by_text and new.kind == "value" and new.call is None):
         trees = then.tree(old.content), now.tree(new.content)
-        yield from differences(*trees, tolerance, (then.blob, now.blob))
+        found = [*islice(differences(*trees, tolerance, (then.blob, now.blob)), DIFFERENCES_SHOWN_MAX)]
+        is_within = bool(found) and all(WITHIN.search(each.path) for each in found)
+        yield from _with_texts(found, old, new, tolerance) if is_within else found
+        yield from _outcomes(then, now, old.call, new.call, tolerance)
     else:
-        yield from text_differences(TIMES.sub("", old.text), TIMES.sub("", new.text), tolerance)
+        yield from text_differences(old.text, new.text, tolerance)
+
+
+def _with_texts(
+    found: list[Difference], old: Shown, new: Shown, tolerance: Tolerance
+) -> list[Difference | str]:
+    if as_text := [*text_differences(old.text, new.text, tolerance, "as text")]:
+        return [*as_text, *found]
+    remedy = f"reads as it did; if that is all that counts, tag the cell {TEXT_TAG!r}"
+    return [*found[: DIFFERENCES_SHOWN_MAX - 1], remedy]
+
+
+def _outcomes(
+    then: Record, now: Record, old: int | None, new: int | None, tolerance: Tolerance
+) -> Iterator[str]:
+    """Of the calls of two futures, by their indices."""
+    one, other = _ended(then, old), _ended(now, new)
+    if one is None or other is None:
+        return
+    if _told(one.failure) != _told(other.failure):
+        yield f"{FUTURE}: {_told(one.failure)} → {_told(other.failure)}"
+        return
+    yield from _values(then, now, one.value, other.value, tolerance, FUTURE)
+    yield from map(str, text_differences(_printed(one), _printed(other), tolerance, f"{FUTURE}, stdout"))
+
+
+def _ended(record: Record, index: int | None) -> Called | None:
+    """A call that has returned or raised: whether one is cut short, as by the notebook's end, is chance."""
+    at = len(record.calls) if index is None else bisect_left(record.calls, index, key=lambda call: call.index)
+    for call in record.calls[at : at + 1]:
+        if call.index == index and (call.failure is None or call.failure.exception is not None):
+            return call
+    return None
+
+
+def _printed(call: Called) -> str:
+    return plain("".join(step.stdout for step in sorted(call.steps, key=lambda step: step.node)))
 
 
 # ---------------------------------------------------------------- why: functions and calls
@@ -240,7 +284,7 @@ def _given(call: Called, step: KeptStep) -> list[Kept]:
 
 
 def _values(
-    then: Record, now: Record, old: Kept | None, new: Kept | None, tolerance: Tolerance
+    then: Record, now: Record, old: Kept | None, new: Kept | None, tolerance: Tolerance, path: str = ""
 ) -> Iterator[str]:
     if old is None or new is None:
         if old is not new:
@@ -248,7 +292,7 @@ def _values(
         return
     if old.digest == new.digest:
         return
-    found = content_differences(_content(then, old), _content(now, new), tolerance)
+    found = content_differences(_content(then, old), _content(now, new), tolerance, path)
     yield from map(str, islice(found, DIFFERENCES_SHOWN_MAX))
 
 
@@ -260,7 +304,7 @@ def _content(record: Record, kept: Kept) -> Content:
 
 
 def _told(failure: KeptFailure | None) -> str:
-    return "no failure" if failure is None else f"{failure.kind}: {failure.message}"
+    return "no failure" if failure is None else f"{failure.kind}: {plain(failure.message)}"
 
 
 def _diverged(

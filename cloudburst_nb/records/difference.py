@@ -23,7 +23,7 @@ from cloudburst_nb.records.showing import (
     kind_name,
     show,
 )
-from cloudburst_nb.records.wording import FRACTION, NUMBER, excerpts, is_close
+from cloudburst_nb.records.wording import FRACTION, NUMBER, excerpts, is_close, untimed
 
 PATH_CHARACTERS_MAX = 160
 """A longer way through a graph is told without its middle."""
@@ -98,15 +98,17 @@ def differences(
     return _Comparison(tolerance, blobs).of_contents(old, new, path)
 
 
-def content_differences(old: Content, new: Content, tolerance: Tolerance = EXACT) -> Iterator[Difference]:
+def content_differences(
+    old: Content, new: Content, tolerance: Tolerance = EXACT, path: str = ""
+) -> Iterator[Difference]:
     """As `differences`, of contents that have their long data with them."""
-    return differences(old.tree, new.tree, tolerance, (old.blobs.__getitem__, new.blobs.__getitem__))
+    return differences(old.tree, new.tree, tolerance, (old.blobs.__getitem__, new.blobs.__getitem__), path)
 
 
 def text_differences(
     old: str, new: str, tolerance: Tolerance = EXACT, path: str = ""
 ) -> Iterator[Difference]:
-    """Where two printed texts part, unless they are equal but for numbers within the tolerance.
+    """Where two printed texts part, unless they are equal but for times, and numbers within the tolerance.
 
     Examples
     --------
@@ -115,6 +117,7 @@ def text_differences(
     >>> print(*text_differences("loss 0.501", "gain 0.501", Tolerance(relative=0.01)))
     'loss 0.501' → 'gain 0.501'
     """
+    old, new = untimed(old), untimed(new)
     if old != new and not (tolerance and is_close(old, new, tolerance.allows, NUMBER)):
         yield Difference(path, *excerpts(old, new))
 

@@ -223,11 +223,14 @@ class Shown(Entry):
     """One output of a cell: ``text``, ``value``, ``figure`` or ``error``.
 
     ``text`` is the plain form; ``content`` the packed tree of a value's content, or of a figure's data.
+    ``call`` is the index of a future's call. With ``is_unknown`` the text has only the kinds of its forms.
     """
 
     kind: str
     text: str
     content: Part = b""
+    call: int | None = None
+    is_unknown: bool = False
 
 
 class Cell(Entry, tag="cell"):

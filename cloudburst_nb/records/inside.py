@@ -17,14 +17,15 @@ from traitlets import ObjectName, Unicode
 
 from cloudburst_nb import figures, runtimes
 from cloudburst_nb.content import Tree, Walk, content_of
+from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.history import Version
 from cloudburst_nb.journal import Calls
 from cloudburst_nb.past import Timings
 from cloudburst_nb.records.folder import Log
-from cloudburst_nb.records.keeping import Keeper
 from cloudburst_nb.records.outputs import MIME
 from cloudburst_nb.records.recorder import Recorder
 from cloudburst_nb.records.recording import RECORDINGS, Recordings, environment
+from cloudburst_nb.records.wording import untimed
 
 OURS = ("cloudburst_nb.", "cloudburst_runtime.", "cloudburst_kernel.")
 
@@ -55,7 +56,7 @@ def begin(folder: str) -> None:
     _present.append(recording)
     RECORDINGS.append(recording)
     runtimes.state.watchers.append(recording.recorder.attach)
-    _show_contents(recording.recorder.keeper)
+    _show_contents(recording.recorder)
 
 
 def end() -> None:
@@ -65,12 +66,12 @@ def end() -> None:
         recording.recorder.close()
 
 
-def _show_contents(keeper: Keeper) -> None:
+def _show_contents(recorder: Recorder) -> None:
     import IPython
 
     shell: Any = IPython.get_ipython()
     formatter = ContentFormatter(parent=shell.display_formatter)
-    formatter.keeper = keeper
+    formatter.recorder = recorder
     shell.display_formatter.formatters[MIME] = formatter
 
 
@@ -80,7 +81,7 @@ class ContentFormatter(BaseFormatter):
     format_type = Unicode(MIME)
     print_method = ObjectName("_repr_cloudburst_content_")
     _return_type = dict
-    keeper: Keeper
+    recorder: Recorder
 
     def __call__(self, obj: Any) -> dict[str, Any] | None:
         try:
@@ -93,9 +94,11 @@ class ContentFormatter(BaseFormatter):
         content = content_of(shown, Lasting())
         if isinstance(content.tree, list) and content.tree[0] == "opaque":
             return None
-        part = self.keeper.content(content)
+        part = self.recorder.keeper.content(content)
         told = {"blob": part} if isinstance(part, str) else {"tree": base64.b64encode(part).decode()}
-        return {"kind": kind, **told}
+        is_future = isinstance(obj, CloudburstFuture)  # it may not be done yet: its call's entry tells
+        call = self.recorder.calls.get((obj._client.name, obj._number)) if is_future else None
+        return {"kind": kind, "call": call, **told}
 
 
 LASTING: dict[type, Callable[[Any], tuple[object, ...]]] = {
@@ -130,6 +133,8 @@ def stand_in(value: Any) -> Any:
     kind = type(value)
     if kind in LASTING:
         return value
+    if kind.__module__.startswith("statsmodels.iolib.summary"):  # it is a text, and says when it was made
+        return untimed(str(value))
     if not kind.__module__.startswith(OURS):
         return type(value).__name__ if hasattr(value, "comm") else value  # a widget is a view, no value
     if hasattr(value, "timings"):

@@ -10,10 +10,12 @@ import base64
 import re
 from typing import Any
 
-from cloudburst_nb.content import digest_of
+from cloudburst_nb.content import Tree, Walk, content_of, digest_of, pack_tree
+from cloudburst_nb.figures import of_plotly
 from cloudburst_nb.records.format import Cell, Part, Shown
 
 MIME = "application/vnd.cloudburst.content+json"
+PLOTLY = "application/vnd.plotly.v1+json"
 ANSI = re.compile(r"\x1b\[[0-9;]*[A-Za-z]")
 ADDRESS = re.compile(r"(?<=\bat )0x[0-9a-f]{6,16}\b|\b0x(?:[0-9a-f]{6,16}(?=>)|[0-9a-f]{9,12}\b)")
 """As a repr has one; elsewhere only what is longer than a checksum of 32 bits, and shorter than one of 64."""
@@ -77,18 +79,30 @@ def plain(text: str) -> str:
 
 
 def _display(data: Any) -> Shown:
-    text = plain(str(data["text/plain"]) if "text/plain" in data else _markup(data))
+    known = str(data["text/plain"]) if "text/plain" in data else _markup(data)
+    text = ", ".join(sorted(set(data) - {MIME})) if known is None else plain(known)
+    if PLOTLY in data:  # it comes by no formatter
+        return Shown(
+            "figure", "a figure of Plotly", pack_tree(content_of(of_plotly(data[PLOTLY]), _Whole()).tree)
+        )
     told = data.get(MIME)
     if told is None:
-        return Shown("text", text)
+        return Shown("text", text, is_unknown=known is None)
     content: Part = told["blob"] if "blob" in told else base64.b64decode(told["tree"])
-    return Shown(told["kind"], text, content)
+    return Shown(told["kind"], text, content, told.get("call"))
 
 
-def _markup(data: Any) -> str:
-    """Of what has no plain text. Scripts have identities that differ in each run: of them, only the kind."""
+def _markup(data: Any) -> str | None:
+    """Of what has no plain text. Scripts have identities that differ in each run."""
     texts = (str(data[kind]) for kind in MARKUP if kind in data)
-    return next((text for text in texts if "<script" not in text), ", ".join(sorted(set(data) - {MIME})))
+    return next((text for text in texts if "<script" not in text), None)
+
+
+class _Whole(Walk):
+    """Leaves long data in the tree."""
+
+    def _data(self, data: bytes) -> Tree:
+        return data
 
 
 def strip(notebook: Any) -> None:

@@ -15,6 +15,27 @@ NUMBER = re.compile(r"(?<![\w.])[-+]?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?(?![\w.]*\w)"
 FRACTION = re.compile(r"(?<![\w.])[-+]?\d+\.\d+(?:[eE][-+]?\d+)?(?![\w.]*\w)")
 """In a text that is a value, a whole number is rather a name than a result."""
 PADDING = re.compile(" {3,}")
+TIMES = re.compile(
+    r"^(?:CPU times: .*|Wall time: .*|(?:Compiler|Parser) *: \d.*|The slowest run took .*"
+    r"|.* per loop \(mean ± std\. dev\. of .*)\n?",
+    re.MULTILINE,
+)
+"""The lines that IPython's ``%time`` and ``%timeit`` print, which are others in every run."""
+FITTED_AT = re.compile(
+    r"^Date: {2,}\w{3}, \d\d \w{3} \d{4}(?=  .*\nTime: )|(?<=\n)Time: {2,}\d\d:\d\d:\d\d(?=  )", re.MULTILINE
+)
+"""Two fields in a summary of statsmodels."""
+
+
+def untimed(text: str) -> str:
+    """A text without the times that are others in every run.
+
+    Examples
+    --------
+    >>> untimed("loss 0.5\\nWall time: 3 s\\n")
+    'loss 0.5\\n'
+    """
+    return FITTED_AT.sub("", TIMES.sub("", text))
 
 
 def is_close(old: str, new: str, allows: Callable[[float, float], bool], numbers: re.Pattern[str]) -> bool:

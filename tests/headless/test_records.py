@@ -159,6 +159,17 @@ def states(unseeded: Path) -> dict[str, str]:
     return dict(zip(sources, (cell["state"] for cell in told["cells"]), strict=True))
 
 
+def test_a_future_that_is_shown_is_compared_by_its_call_whether_it_was_done_or_not(tmp_path: Path) -> None:
+    train = "%%cloudburst\ndef train(d):\n    import time\n    time.sleep(0.2)\n    return 9 - d"
+    cells = "%load_ext cloudburst_nb", train, "future = train(1)\nfuture", "future.get();"
+    notebook = save(tmp_path / "nb.ipynb", *cells)
+    assert cloudburst("record", notebook).returncode == 0
+    changed = edited(notebook, tmp_path / "changed.ipynb", "train(1)", "train(2)")
+    done = cloudburst("verify", changed, "--against", tmp_path / "nb.record")
+    assert done.returncode == 4
+    assert "value of the future: 8 → 7" in done.stdout
+
+
 def test_a_runtime_that_a_cell_shows_is_the_same_each_time(states: dict[str, str]) -> None:
     assert states[RUNTIME] == "same"
 
