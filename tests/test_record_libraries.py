@@ -176,6 +176,7 @@ def test_a_difference_within_an_object_is_told_with_its_text_or_with_that_remedy
     )
     assert row(old, new).details == ("value as text: '3 rows' → '4 rows'", "value ._alias: 'x1' → 'x2'")
     assert "'compare-text'" in row(old, same).details[-1]
+    assert "reads as it did ('3 rows')" in row(old, same).details[-1]
     assert row(value([1], "[1]"), value([2], "[2]")).details == ("value [0]: 1 → 2",)
 
 

@@ -179,7 +179,7 @@ def _with_texts(
 ) -> list[Difference | str]:
     if as_text := [*text_differences(old.text, new.text, tolerance, "as text")]:
         return [*as_text, *found]
-    remedy = f"reads as it did; if that is all that counts, tag the cell {TEXT_TAG!r}"
+    remedy = f"reads as it did ({new.text[:40]!r}); if that is all that counts, tag the cell {TEXT_TAG!r}"
     return [*found[: DIFFERENCES_SHOWN_MAX - 1], remedy]
 
 
