@@ -41,7 +41,7 @@ from cloudburst_nb import figures, tabular
 from cloudburst_nb.capturing import by_reference
 from cloudburst_nb.entwined import Part, TooLarge, graph_of
 from cloudburst_nb.entwined import Tree as Tree
-from cloudburst_nb.steady import steady
+from cloudburst_nb.steady import steady, summary_of
 from cloudburst_runtime import tensors
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.lattices.layers import encodable
@@ -248,12 +248,14 @@ class Walk:
             return ["name", _name(value)]
         if isinstance(value, types.FunctionType):
             return ["name", _name(value)] if by_reference(value) else self._function(value)
-        return self._artist(value) if figures.is_artist(value) else self._steady(value)
+        return self._artist(value) if figures.is_drawing(value) else self._steady(value)
 
     def _steady(self, value: Any) -> Tree:
         """An object without how it happens to be stored, and without what is another in each run."""
         if (parts := tabular.parts_of(value)) is not None:
             return self._labelled(value, parts)
+        if (summary := summary_of(value)) is not None:
+            return self._labelled(value, [(tabular.ELEMENTS, summary)])
         tree = self._object(steady(value))
         if isinstance(value, OrderedDict) and tree[0] == "object":
             tree[2].append(["order", self.tree([*value])])

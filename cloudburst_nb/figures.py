@@ -21,7 +21,7 @@ def is_figure(value: object) -> bool:
     return module is not None and isinstance(value, module.Figure)
 
 
-def is_artist(value: object) -> bool:
+def is_drawing(value: object) -> bool:
     """Whether a value is a part of matplotlib's figures, or a figure, also one of Plotly."""
     module = imported("matplotlib.artist", "Artist")
     return (module is not None and isinstance(value, module.Artist)) or _is_plotlys(value)
@@ -149,14 +149,18 @@ def _collection(each: Any) -> dict[str, Any]:
         "at": _array(each.get_offsets()),
         "paths": paths,
         "values": None if values is None else _array(values),
-        **_if_varied(
-            sizes=getattr(each, "get_sizes", list)(), colours=each.get_facecolor() if values is None else []
-        ),
+        **_marks(each),
     }
 
 
-def _if_varied(**parts: Any) -> dict[str, Any]:
-    return {name: _array(part) for name, part in parts.items() if len(part) > 1 and (part != part[0]).any()}
+def _marks(each: Any) -> dict[str, Any]:
+    """What tells the points of a flat scatter plot apart. In depth, colours are shaded and sorted."""
+    if type(each).__name__ != "PathCollection":
+        return {}
+    marks = {"sizes": each.get_sizes()}
+    if each.get_array() is None:  # else they follow from that, once it is drawn
+        marks |= {"colours": each.get_facecolor(), "edges": each.get_edgecolor()}
+    return {name: _array(part) for name, part in marks.items() if len(part) > 1 and (part != part[0]).any()}
 
 
 def _patch(patch: Any) -> dict[str, Any]:

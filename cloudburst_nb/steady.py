@@ -1,10 +1,11 @@
 """Objects of other libraries without what is another in each run by its nature: times, addresses, names.
 
-Law: a value in, a shallow copy of it out, or the value itself; no library is imported for it.
+Law: a value is never changed, and no library is imported for it.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from typing import Any
 
@@ -12,9 +13,34 @@ from cloudburst_runtime.imported import imported
 
 Attributes = dict[str, Any]
 
+FITTED_AT = re.compile(
+    r"Date: {3,}\w{3}, \d\d,? \w{3},? \d{4}(.*\n.*?)Time: {3,}\d\d:\d\d:\d\d"
+    r"|^Date: {3,}\d{4}-\d\d-\d\d \d\d:\d\d(?= +[A-Z][\w -]*: )",
+    re.MULTILINE,
+)
+"""In a summary of statsmodels, of its first and its second kind."""
+
+
+def undated(text: str) -> str:
+    """A text without when the models were fitted whose summaries it has.
+
+    Examples
+    --------
+    >>> undated("Date:      2027-01-09 12:13 BIC:   27.5")
+    ' BIC:   27.5'
+    """
+    return FITTED_AT.sub(r"\1", text)
+
+
+def summary_of(value: object) -> str | None:
+    """The text of a summary of statsmodels, which is no more than that; None of all else."""
+    kind = type(value)
+    is_summary = kind.__name__.endswith("Summary") and str(kind.__module__).startswith("statsmodels.")
+    return undated(str(value)) if is_summary else None
+
 
 def steady(value: Any) -> Any:
-    """A value as it is the same in each run.
+    """A shallow copy of a value that is the same in each run, or the value itself.
 
     Examples
     --------

@@ -132,7 +132,7 @@ def _categorical(array: Any) -> Parts:
 def _coded(codes: Any, labels: Any) -> Any:
     """The label of each row, or the codes as bytes: as numbers, within a tolerance one would be the next."""
     is_long = max(len(codes), len(labels)) > LISTED_ROWS_MAX
-    if is_long or labels.inferred_type not in ("string", "integer"):
+    if is_long or labels.inferred_type not in _LEGIBLE:
         return codes.tobytes()
     texts = [*map(str, labels.tolist()), None]  # the code of a gap is -1
     return [texts[code] for code in codes.tolist()]
@@ -223,6 +223,8 @@ def _polars_column(column: Any) -> Parts | None:
     return [*_column(kind, elements, column.is_null().to_numpy()), (".name", column.name)]
 
 
+_LEGIBLE = {"string", "integer", "floating", "boolean", "interval", "datetime64", "date", "period"}
+"""Labels whose texts tell them apart, and have no address in them."""
 _ARROW_TEXTS = {"string", "large_string", "string_view"}
 _ARROW_NUMBERS = {"bool", "int", "uint", "float", "double", "date", "timestamp", "duration"}
 _POLARS_TEXTS = {"String", "Categorical", "Enum"}

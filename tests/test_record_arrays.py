@@ -140,9 +140,11 @@ def test_a_number_that_is_no_character_is_compared_as_bytes(dtype: Any) -> None:
     assert difference.startswith("array of shape (1,)")
 
 
-def test_in_a_text_that_is_a_value_fractions_have_the_tolerance_and_whole_numbers_none() -> None:
+def test_in_a_text_that_is_a_value_long_fractions_have_the_tolerance_and_other_numbers_none() -> None:
     wide = Tolerance(relative=0.01)
-    assert told(["mean -0.5001 of 7"], ["mean -0.5002 of 7"], wide) == []
+    assert told(["mean -0.5 of 7"], ["mean -0.5000000002 of 7"], wide) == []
+    for old, new in (("3.1", "3.10"), ("arXiv:2101.00001", "arXiv:2101.00002"), ("0.500000001", "0.6")):
+        assert len(told(old, new, wide)) == 1
     for old, new in (("0.5", "0.6"), ("user 1500", "user 1501"), ("1.2.300", "1.2.301"), ("a 0.5", "b 0.5")):
         assert len(told(old, new, wide)) == 1
 

@@ -17,9 +17,9 @@ from sklearn.model_selection import GridSearchCV
 
 from cloudburst_nb.content import content_of, pack_tree
 from cloudburst_nb.packaging import pack
-from cloudburst_nb.records.comparing import Row, compare
+from cloudburst_nb.records.comparing import TAG, Row, compare
 from cloudburst_nb.records.difference import EXACT, Tolerance
-from cloudburst_nb.records.format import KeptFailure, Shown
+from cloudburst_nb.records.format import Cell, KeptFailure, KeptStep, Shown
 from cloudburst_nb.records.outputs import shown_of
 from cloudburst_nb.records.record import Record
 from cloudburst_nb.sameness import fingerprint
@@ -55,7 +55,9 @@ def heatmap(last: float, template: str = "plotly") -> Any:
 
 
 def bundled(figure: Any) -> list[Shown]:
-    return displayed({"application/vnd.plotly.v1+json": json.loads(figure.to_json())})
+    return displayed(
+        {"application/vnd.plotly.v1+json": json.loads(figure.to_json()) | {"config": id(figure)}}
+    )
 
 
 def test_a_figure_of_plotly_is_compared_by_its_data() -> None:
@@ -92,6 +94,20 @@ def test_colours_and_sizes_are_data_where_they_tell_points_apart() -> None:
     assert told(scattered(color=["r", "g", "r"]), scattered(color=["r", "g", "g"]))
     assert told(scattered(s=[1, 2, 3]), scattered(s=[1, 9, 3]))
     assert told(scattered(color="r", s=1), scattered(color=["g"] * 3, s=[2] * 3)) == []
+
+
+def test_so_are_the_edges_of_hollow_points() -> None:
+    assert told(*(scattered(facecolors="none", edgecolors=["r", "g", last]) for last in "rg"))
+
+
+def test_shades_are_not() -> None:
+    def surface(colour: str) -> Figure:
+        figure, (x, y) = Figure(), np.mgrid[:3, :3]
+        figure.add_subplot(projection="3d").plot_surface(x, y, x * y, color=colour)
+        return figure
+
+    red = surface("r")
+    assert told(red, surface("b")) == told(red, red) == []
 
 
 def test_colours_that_follow_from_values_do_not_depend_on_being_drawn() -> None:
@@ -141,16 +157,37 @@ def test_the_order_of_an_ordered_dict_counts() -> None:
     ]
 
 
-SUMMARY = "Date:      {}   Prob (F-statistic):   {}\nTime:              {}   Log-Likelihood:   -3.2\n"
+SUMMARIES = {
+    "OLS": "Date:      Sat, {day} Jan 2027   AIC:   {aic}\nTime:          12:{minute}:43   BIC:   13.5",
+    "its second": "Date:           2027-01-{day} 12:{minute} AIC:        {aic} ",
+    "GEE": "Date:      Sat, {day} Jan 2027   Scale:   {aic}\nType: robust   Time:    12:{minute}:43",
+    "VAR": "Date:      Sat, {day}, Jan, 2027\nTime:          12:{minute}:43\nBIC: {aic}",
+}
 
 
-def test_when_a_model_of_statsmodels_was_fitted_does_not_count() -> None:
-    def printed(*fields: object) -> list[Shown]:
-        return [Shown("text", SUMMARY.format(*fields))]
+class Summary:
+    __module__ = "statsmodels.iolib.summary"
 
-    then = printed("Sat, 09 Jan 2027", 0.5, "11:07:45")
-    assert row(then, printed("Mon, 01 Feb 2027", 0.5, "08:00:00")).state == "same"
-    assert row(then, printed("Sat, 09 Jan 2027", 0.6, "11:07:45")).state == "different"
+    def __init__(self, text: str) -> None:
+        self.text = text
+
+    def __str__(self) -> str:
+        return self.text
+
+
+@pytest.mark.parametrize("model", SUMMARIES)
+def test_when_a_model_of_statsmodels_was_fitted_does_not_count(model: str) -> None:
+    then, later, other = (
+        SUMMARIES[model].format(day=at, minute=at, aic=aic) for at, aic in ((11, 0.5), (12, 0.5), (11, 0.6))
+    )
+    for now, state in ((later, "same"), (other, "different")):
+        assert row([Shown("text", then)], [Shown("text", now)]).state == state
+        assert bool(told([Summary(then)], [Summary(now)])) == (state == "different")
+
+
+@pytest.mark.parametrize("text", ["Results\nTime:   01:0{}:00  (marathon)", "Date:    2020-01-01 12:0{}"])
+def test_other_times_and_dates_do(text: str) -> None:
+    assert row([Shown("text", text.format(0))], [Shown("text", text.format(1))]).state == "different"
 
 
 class Relation:
@@ -165,6 +202,7 @@ def test_a_cell_may_ask_for_its_text_to_be_compared() -> None:
         value(Relation("x2"), "4 rows"),
     )
     assert row(old, same, tags=("compare-text",)).state == "same"
+    assert compare(showing(old, "compare-text"), showing(same)).ok
     assert row(old, new, tags=("compare-text",)).details == ("value '3 rows' → '4 rows'",)
 
 
@@ -214,3 +252,52 @@ def test_one_that_had_not_ended_with_the_notebook_is_not() -> None:
     cancelled.calls[1].value, cancelled.calls[1].failure = None, KeptFailure("CallCancelled", "")
     assert compare(with_future(0.9), cancelled).ok
     assert compare(with_future(0.9), with_future(0.4, call=7)).ok
+
+
+def test_nor_is_one_whose_call_may_differ() -> None:
+    then, now = with_future(0.9), with_future(0.4)
+    for each in (then, now):
+        each.cells.append(Cell(2, "clock()", "", [TAG], count=each.calls[1].cell))
+    assert compare(then, now).ok
+
+
+def test_a_failure_of_the_runtime_counts_by_its_kind_and_an_exception_without_its_addresses() -> None:
+    def failing(kind: str, message: str, is_raised: bool = False) -> Record:
+        found = with_future(0.9)
+        call = found.calls[1]
+        call.value, call.failure = (
+            None,
+            KeptFailure(kind, message, exception=call.value if is_raised else None),
+        )
+        return found
+
+    lost = failing("ExecutorLost", "e1 has ended")
+    assert compare(with_future(0.9), lost).rows[0].details == (
+        "value of the future: no failure → ExecutorLost",
+    )
+    assert compare(lost, failing("ExecutorLost", "e2 has ended")).ok
+    assert compare(*(failing("Error", f"<object at 0x7f000000000{at}>", True) for at in (1, 2))).ok
+
+
+@pytest.mark.parametrize("node", [("f", 1, [], False), ("f", 1, None, True)], ids=["race", "batch"])
+def test_what_a_race_or_a_batch_prints_does_not_count(node: Any) -> None:
+    then, now = with_future(0.9), with_future(0.9)
+    then.calls[1].nodes = now.calls[1].nodes = [node]
+    now.calls[1].steps[0].stdout = "batch of 8"
+    assert compare(then, now).ok
+
+
+def test_nor_does_the_order_in_which_steps_have_ended() -> None:
+    then, now = with_future(0.9), with_future(0.9)
+    steps = [KeptStep(node, "e1", 0.0, 0.0, 0.0, "f", 1, stdout=str(node)) for node in (0, 1)]
+    then.calls[1].steps, now.calls[1].steps = steps, steps[::-1]
+    assert compare(then, now).ok
+
+
+def test_figures_and_futures_are_not_compared_as_they_read_though_the_cell_asks_for_that() -> None:
+    for then, now in (
+        (with_future(0.9), with_future(0.4)),
+        (showing(bundled(heatmap(1))), showing(bundled(heatmap(2)))),
+    ):
+        now.cells[0].tags = ["compare-text"]
+        assert not compare(then, now).ok

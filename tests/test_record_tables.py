@@ -214,7 +214,7 @@ def test_objects_in_a_frame_of_polars_are_looked_into() -> None:
 
 
 @pytest.mark.parametrize("rows", [1, 20_000])
-@pytest.mark.parametrize("labels", [["cat", "dog"], [7, 8], [0.5, 0.75]])
+@pytest.mark.parametrize("labels", [["cat", "dog"], [7, 8], [0.5, 0.75], ["250.01", "250.02"]])
 def test_no_tolerance_makes_one_label_the_next(rows: int, labels: list[Any]) -> None:
     for made in (pd.Categorical.from_codes, lambda codes, labels: pd.MultiIndex([labels], [codes])):
         old, new = (made([code] * rows, labels) for code in (0, 1))
@@ -226,6 +226,7 @@ def test_categories_times_and_ranges_are_told_as_they_are_shown() -> None:
     assert told(old, new) == ["[0]: 'cat' → None"]
     old, new = (pd.Series(pd.to_datetime([day], utc=True).as_unit("ns")) for day in ("2020", "2021"))
     assert told(old, new) == ["[0]: 2020-01-01T00:00:00.000000000 → 2021-01-01T00:00:00.000000000"]
+    assert told(pd.cut([1], [0, 2, 4]), pd.cut([3], [0, 2, 4])) == ["[0]: '(0, 2]' → '(2, 4]'"]
     assert told(pd.RangeIndex(2), pd.RangeIndex(3)) == [".stop: 2 → 3"]
 
 

@@ -8,7 +8,6 @@ is skipped.
 from __future__ import annotations
 
 import re
-from bisect import bisect_left
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from difflib import SequenceMatcher
@@ -35,6 +34,7 @@ TAG = "nondeterministic"
 TEXT_TAG = "compare-text"
 """Of a cell with this tag, values are compared as they read, and not by their content."""
 FUTURE = "of the future"
+CUT_SHORT = ("CallCancelled", "RuntimeUnavailable")
 INJECTED_TAG = "injected-parameters"
 """Papermill's, of the cell that sets what a run was given."""
 DIFFERENCES_SHOWN_MAX = 5
@@ -190,23 +190,31 @@ def _outcomes(
     one, other = _ended(then, old), _ended(now, new)
     if one is None or other is None:
         return
-    if _told(one.failure) != _told(other.failure):
-        yield f"{FUTURE}: {_told(one.failure)} → {_told(other.failure)}"
+    if _failed(one) != _failed(other):
+        yield f"{FUTURE}: {_failed(one)} → {_failed(other)}"
         return
     yield from _values(then, now, one.value, other.value, tolerance, FUTURE)
     yield from map(str, text_differences(_printed(one), _printed(other), tolerance, f"{FUTURE}, stdout"))
 
 
 def _ended(record: Record, index: int | None) -> Called | None:
-    """A call that has returned or raised: whether one is cut short, as by the notebook's end, is chance."""
-    at = len(record.calls) if index is None else bisect_left(record.calls, index, key=lambda call: call.index)
-    for call in record.calls[at : at + 1]:
-        if call.index == index and (call.failure is None or call.failure.exception is not None):
-            return call
-    return None
+    """A call whose outcome is no matter of chance, as it is if the notebook's end may cut it short."""
+    call = None if index is None else record.call(index)
+    if call is None or call.cell in cells_that_may_differ(record):
+        return None
+    return None if call.failure is not None and call.failure.kind in CUT_SHORT else call
+
+
+def _failed(call: Called) -> str:
+    """The runtime's own messages name executors, and tell times."""
+    failure = call.failure
+    return _told(failure) if failure is None or failure.exception is not None else failure.kind
 
 
 def _printed(call: Called) -> str:
+    """Who wins a race, and what shares a batch, is chance."""
+    if any(invalid is not None or batching for _, _, invalid, batching in call.nodes):
+        return ""
     return plain("".join(step.stdout for step in sorted(call.steps, key=lambda step: step.node)))
 
 

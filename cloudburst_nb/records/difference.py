@@ -23,7 +23,7 @@ from cloudburst_nb.records.showing import (
     kind_name,
     show,
 )
-from cloudburst_nb.records.wording import FRACTION, NUMBER, excerpts, is_close, untimed
+from cloudburst_nb.records.wording import COMPUTED_DECIMALS_MIN, excerpts, is_close, untimed
 
 PATH_CHARACTERS_MAX = 160
 """A longer way through a graph is told without its middle."""
@@ -118,7 +118,7 @@ def text_differences(
     'loss 0.501' → 'gain 0.501'
     """
     old, new = untimed(old), untimed(new)
-    if old != new and not (tolerance and is_close(old, new, tolerance.allows, NUMBER)):
+    if old != new and not (tolerance and is_close(old, new, tolerance.allows)):
         yield Difference(path, *excerpts(old, new))
 
 
@@ -168,7 +168,7 @@ class _Comparison:
 
     def _plain(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
         if isinstance(old, str) and isinstance(new, str):
-            if not (self.tolerance and is_close(old, new, self.tolerance.allows, FRACTION)):
+            if not (self.tolerance and is_close(old, new, self.tolerance.allows, COMPUTED_DECIMALS_MIN)):
                 yield Difference(path, *excerpts(old, new))
         elif pack_tree(old) != pack_tree(new):
             shown = self._shown(old, new)

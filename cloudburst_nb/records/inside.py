@@ -25,7 +25,6 @@ from cloudburst_nb.records.folder import Log
 from cloudburst_nb.records.outputs import MIME
 from cloudburst_nb.records.recorder import Recorder
 from cloudburst_nb.records.recording import RECORDINGS, Recordings, environment
-from cloudburst_nb.records.wording import untimed
 
 OURS = ("cloudburst_nb.", "cloudburst_runtime.", "cloudburst_kernel.")
 
@@ -133,8 +132,6 @@ def stand_in(value: Any) -> Any:
     kind = type(value)
     if kind in LASTING:
         return value
-    if kind.__module__.startswith("statsmodels.iolib.summary"):  # it is a text, and says when it was made
-        return untimed(str(value))
     if not kind.__module__.startswith(OURS):
         return type(value).__name__ if hasattr(value, "comm") else value  # a widget is a view, no value
     if hasattr(value, "timings"):

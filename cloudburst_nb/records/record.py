@@ -7,6 +7,7 @@ pickles run, so a record is to be trusted like a notebook.
 from __future__ import annotations
 
 import os
+from bisect import bisect_left
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -134,6 +135,11 @@ class Record:
             cells=kept.cells,
             python="" if self.environment is None else ".".join(self.environment.python.split(".")[:2]),
         )
+
+    def call(self, index: int) -> Called | None:
+        """The call with an index; None if it has not ended."""
+        at = bisect_left(self.calls, index, key=lambda call: call.index)
+        return self.calls[at] if at < len(self.calls) and self.calls[at].index == index else None
 
     def runtime_of(self, call: Called) -> Runtime | None:
         """The runtime that a call was made in."""

@@ -9,11 +9,13 @@ import re
 from collections.abc import Callable
 
 from cloudburst_nb.records.showing import SHOWN_CHARACTERS_MAX
+from cloudburst_nb.steady import undated
 
 CONTEXT_CHARACTERS = 24
 NUMBER = re.compile(r"(?<![\w.])[-+]?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?(?![\w.]*\w)")
-FRACTION = re.compile(r"(?<![\w.])[-+]?\d+\.\d+(?:[eE][-+]?\d+)?(?![\w.]*\w)")
-"""In a text that is a value, a whole number is rather a name than a result."""
+DECIMALS = re.compile(r"(?<=\.)\d+")
+COMPUTED_DECIMALS_MIN = 8
+"""In a text that is a value, a number with fewer is rather a name than a result: a version, a code."""
 PADDING = re.compile(" {3,}")
 TIMES = re.compile(
     r"^(?:CPU times: .*|Wall time: .*|(?:Compiler|Parser) *: \d.*|The slowest run took .*"
@@ -21,10 +23,6 @@ TIMES = re.compile(
     re.MULTILINE,
 )
 """The lines that IPython's ``%time`` and ``%timeit`` print, which are others in every run."""
-FITTED_AT = re.compile(
-    r"^Date: {2,}\w{3}, \d\d \w{3} \d{4}(?=  .*\nTime: )|(?<=\n)Time: {2,}\d\d:\d\d:\d\d(?=  )", re.MULTILINE
-)
-"""Two fields in a summary of statsmodels."""
 
 
 def untimed(text: str) -> str:
@@ -35,22 +33,29 @@ def untimed(text: str) -> str:
     >>> untimed("loss 0.5\\nWall time: 3 s\\n")
     'loss 0.5\\n'
     """
-    return FITTED_AT.sub("", TIMES.sub("", text))
+    return undated(TIMES.sub("", text))
 
 
-def is_close(old: str, new: str, allows: Callable[[float, float], bool], numbers: re.Pattern[str]) -> bool:
-    """Whether two texts are equal but for such ``numbers``, each pair of which is allowed.
+def is_close(old: str, new: str, allows: Callable[[float, float], bool], decimals_min: int = 0) -> bool:
+    """Whether two texts are equal but for numbers, each pair of which is allowed and has so many decimals.
 
     Examples
     --------
     >>> import math
-    >>> [is_close("loss 0.5", new, math.isclose, NUMBER) for new in ("loss 0.50", "loss 0.6", "gain 0.5")]
+    >>> [is_close("loss 0.5", new, math.isclose) for new in ("loss 0.50", "loss 0.6", "gain 0.5")]
     [True, False, False]
     """
-    if numbers.split(old) != numbers.split(new):
+    if NUMBER.split(old) != NUMBER.split(new):
         return False
-    pairs = zip(numbers.findall(old), numbers.findall(new), strict=True)
-    return all(allows(float(one), float(other)) for one, other in pairs)
+    pairs = zip(NUMBER.findall(old), NUMBER.findall(new), strict=True)
+    return all(
+        one == other or (_decimals(f"{one} {other}") >= decimals_min and allows(float(one), float(other)))
+        for one, other in pairs
+    )
+
+
+def _decimals(numbers: str) -> int:
+    return max(map(len, DECIMALS.findall(numbers)), default=0)
 
 
 def excerpts(old: str, new: str) -> tuple[str, str]:
