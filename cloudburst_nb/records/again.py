@@ -71,11 +71,11 @@ def replay(future: CloudburstFuture, *, node: str | None = None, pdb: bool = Fal
     if not isinstance(future, CloudburstFuture):
         raise TypeError(f"replay takes the future of a recorded call; not {future!r:.80}")
     record, index = _found(future)
-    calls = [call for call in record.calls if call.index == index]
-    steps = [(call, step) for call in calls for step in call.steps]
+    call = record.call(index)
+    steps = [] if call is None else [(call, step) for step in call.steps]
     wanted = [each for each in steps if node in (None, each[1].function)]
     if not wanted:
-        planned = {name for call in calls for name, *_ in call.nodes}
+        planned = [] if call is None else [name for name, *_ in call.nodes]
         raise RecordError(_nothing(future, node, [step.function for _, step in steps], node in planned))
     with undisturbed():
         replayed = list(Replay(record, wrap=debugged if pdb else None).with_batches(wanted))
