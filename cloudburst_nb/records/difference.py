@@ -117,6 +117,8 @@ def text_differences(
     >>> print(*text_differences("loss 0.501", "gain 0.501", Tolerance(relative=0.01)))
     'loss 0.501' → 'gain 0.501'
     """
+    if old == new:
+        return
     old, new = untimed(old), untimed(new)
     if old != new and not (tolerance and is_close(old, new, tolerance.allows)):
         yield Difference(path, *excerpts(old, new))

@@ -79,12 +79,11 @@ def plain(text: str) -> str:
 
 
 def _display(data: Any) -> Shown:
+    if PLOTLY in data:  # it comes by no formatter
+        tree = content_of(of_plotly(data[PLOTLY]), _Whole()).tree
+        return Shown("figure", "a figure of Plotly", pack_tree(tree))
     known = str(data["text/plain"]) if "text/plain" in data else _markup(data)
     text = ", ".join(sorted(set(data) - {MIME})) if known is None else plain(known)
-    if PLOTLY in data:  # it comes by no formatter
-        return Shown(
-            "figure", "a figure of Plotly", pack_tree(content_of(of_plotly(data[PLOTLY]), _Whole()).tree)
-        )
     told = data.get(MIME)
     if told is None:
         return Shown("text", text, is_unknown=known is None)
