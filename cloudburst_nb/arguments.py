@@ -14,6 +14,7 @@ from cloudburst_nb import runtimes
 from cloudburst_nb.errors import SerializationError
 from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.part import Part
+from cloudburst_nb.reading import positional_names
 from cloudburst_nb.reference import CloudburstReference
 from cloudburst_runtime.client.parts import Pick
 from cloudburst_runtime.messages import Args, Inline, Ref
@@ -226,7 +227,7 @@ def encode_arguments(
 
 def _blame(name: str, known: CloudFunction | None, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:
     """Which argument cannot travel."""
-    names = _parameter_names(known)
+    names = [] if known is None else positional_names(known.signature)
     slots = [(names[i] if i < len(names) else f"number {i + 1}", arg) for i, arg in enumerate(args)]
     for slot, arg in [*slots, *kwargs.items()]:
         try:
@@ -235,14 +236,6 @@ def _blame(name: str, known: CloudFunction | None, args: tuple[Any, ...], kwargs
             part = explain(arg, slot)
             return f"argument {slot!r} of {name!r} cannot be sent: {part} ({error.__cause__ or error})"
     return f"the arguments of {name!r} cannot be sent"
-
-
-def _parameter_names(known: CloudFunction | None) -> list[str]:
-    if known is None:
-        return []
-    inside = known.signature.partition("(")[2].rpartition(")")[0]
-    parts = [part.strip().split("=")[0].split(":")[0].strip() for part in inside.split(",")]
-    return [part for part in parts if part.isidentifier()]
 
 
 def check_arguments(args: object, kwargs: object, node_args: object) -> None:

@@ -20,6 +20,10 @@ from typing import Any, NamedTuple
 from cloudburst_runtime.annotated import signature
 
 SIGNATURE_CHARACTERS_MAX = 500
+SIGNATURE_TOKEN = (
+    r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|(?P<mark>[][(){}<>,]) ?(?P<name>\*|\w+(?=[,:=)]))?"""
+)
+"""A text, or else a bracket or comma with what might be the next parameter."""
 CELL_CHARACTERS_MAX = 200_000
 """Of cells longer than this in all, tracebacks in executors show no lines."""
 
@@ -162,6 +166,28 @@ def _told_by(entry: Callable[..., Any]) -> inspect.Signature:
         bare.__kwdefaults__ = entry.__kwdefaults__
         return signature(bare)
     return told
+
+
+def positional_names(told: str) -> list[str]:
+    """The parameters that may be given by position, in what `signature_of` gave, as far as it can be read.
+
+    It is not parsed as Python: a default reads as its ``repr`` likes, and a long signature is cut short.
+
+    Examples
+    --------
+    >>> positional_names("(x: tuple[a, b, c], /, key=<built-in function len>, *rest, z=1) -> int")
+    ['x', 'key']
+    """
+    names, depth = [], 0
+    for token in re.finditer(SIGNATURE_TOKEN, told):
+        mark = token["mark"] or ""
+        depth += (mark in ("(", "[", "{", "<")) - (mark in (")", "]", "}", ">"))
+        name = token["name"] if depth == 1 and mark in ("(", ",") else None
+        if depth < 1 or name == "*":
+            break
+        if name:
+            names.append(name)
+    return names
 
 
 def may_take(name: str, told: str, raw: object) -> bool:

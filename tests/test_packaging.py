@@ -17,6 +17,7 @@ import pytest
 from cloudburst_nb import packaging, runtimes
 from cloudburst_nb.function import CloudFunction
 from cloudburst_nb.packaging import current_context, pack
+from cloudburst_nb.reading import positional_names
 from cloudburst_runtime import messages, wire
 from cloudburst_runtime.by_value import Pickler
 from cloudburst_runtime.errors import InvalidName
@@ -433,3 +434,20 @@ def test_the_signature_is_that_of_a_wrapper_which_takes_more():
     assert [pack(each).spec.signature for each in (scaled, passing, renamed)] == ["(scale, x)", "(x)", "(x)"]
     with_option = functools.wraps(lambda x, *, k=1: None)(lambda x, extra, **kwargs: None)
     assert pack(with_option, "with_option").spec.signature == "(x, extra, **kwargs)"
+
+
+@pytest.mark.parametrize(
+    ("told", "names"),
+    [
+        ("", ""),
+        ("()", ""),
+        ("(a, /, b=1, *, c)", "a b"),
+        ("(a, **more)", "a"),
+        ("(a: 'dict[str, int]', b: Callable[[x, y], z] = None) -> tuple[c, d]", "a b"),
+        ("(a=', b, ', c=\"it's, (\", d='\\', e, ')", "a c d"),
+        ("(a=<function <lambda> at 0x7f>, b=array([x, y], dtype=int8), c={d: 1, e: 2})", "a b c"),
+        ("(größe, b=(1, 2), unfinis…", "größe b"),
+    ],
+)
+def test_the_names_of_parameters_are_read_from_any_signature(told: str, names: str) -> None:
+    assert positional_names(told) == names.split()

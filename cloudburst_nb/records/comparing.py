@@ -14,7 +14,6 @@ from difflib import SequenceMatcher
 from itertools import islice, zip_longest
 from typing import Any, Literal, TypeAlias
 
-from cloudburst_nb.content import Content
 from cloudburst_nb.records.difference import (
     EXACT,
     Difference,
@@ -25,9 +24,9 @@ from cloudburst_nb.records.difference import (
 )
 from cloudburst_nb.records.divergence import Divergence, result_of, where_of
 from cloudburst_nb.records.format import Called, Cell, Kept, KeptFailure, KeptStep, Shown
+from cloudburst_nb.records.given import NOTHING, Given, digests_of, given_to, kept_value, parameters_of
 from cloudburst_nb.records.outputs import plain
 from cloudburst_nb.records.record import Record
-from cloudburst_nb.records.replaying import args_of, results_of
 
 TAG = "nondeterministic"
 """A cell with this tag may show something else each time."""
@@ -268,47 +267,42 @@ Pair: TypeAlias = tuple[Called, KeptStep]
 
 
 def _step(then: Record, now: Record, old: Pair, new: Pair, tolerance: Tolerance) -> Divergence | None:
-    for what, mine, theirs in (
-        ("an argument is another (then → now)", _given(*old), _given(*new)),
-        ("it returned something else (then → now)", [result_of(*old)], [result_of(*new)]),
+    returned = _values(then, now, result_of(*old), result_of(*new), tolerance)
+    for what, found in (
+        ("an argument is another (then → now)", _arguments(then, now, old, new, tolerance)),
+        ("it returned something else (then → now)", returned),
     ):
-        for one, other in zip_longest(mine, theirs):
-            details = tuple(islice(_values(then, now, one, other, tolerance), DIFFERENCES_SHOWN_MAX))
-            if details:
-                return _diverged(now, *new, what, details)
+        if details := tuple(islice(found, DIFFERENCES_SHOWN_MAX)):
+            return _diverged(now, *new, what, details)
     failures = old[1].failure, new[1].failure
     if _told(failures[0]) != _told(failures[1]):
         return _diverged(now, *new, f"{_told(failures[0])} → {_told(failures[1])}")
     return None
 
 
-def _given(call: Called, step: KeptStep) -> list[Kept]:
-    """What a step was given: the fixed arguments, references, and its predecessors' results."""
-    args = args_of(call, step.node)
-    values = results_of(call)
-    given = [] if args is None else [args.value, *(value for _, value in args.inline)]
-    given += [each.value for each in step.refs if each is not None]
-    return given + [value for source in step.inputs if (value := values.get(source)) is not None]
+def _arguments(then: Record, now: Record, old: Pair, new: Pair, tolerance: Tolerance) -> Iterator[str]:
+    """Both go by the names of now: that a parameter was renamed makes no argument another."""
+    if digests_of(*old) == digests_of(*new):
+        return
+    parameters = parameters_of(now, *new)
+    mine, theirs = given_to(then, *old, parameters), given_to(now, *new, parameters)
+    for name in mine | theirs:
+        yield from _between(mine.get(name, NOTHING), theirs.get(name, NOTHING), tolerance, name)
 
 
 def _values(
     then: Record, now: Record, old: Kept | None, new: Kept | None, tolerance: Tolerance, path: str = ""
 ) -> Iterator[str]:
-    if old is None or new is None:
-        if old is not new:
-            yield "there is one value more" if old is None else "there is one value less"
-        return
-    if old.digest == new.digest:
-        return
-    found = content_differences(_content(then, old), _content(now, new), tolerance, path)
-    yield from map(str, islice(found, DIFFERENCES_SHOWN_MAX))
+    if old is not None and new is not None:
+        yield from _between(kept_value(then, old), kept_value(now, new), tolerance, path)
+    elif old is not new:
+        yield "there is one value more" if old is None else "there is one value less"
 
 
-def _content(record: Record, kept: Kept) -> Content:
-    try:
-        return record.content(kept)
-    except Exception:  # it needs something that is not here
-        return Content(["opaque", kept.digest], {})
+def _between(old: Given, new: Given, tolerance: Tolerance, path: str) -> Iterator[str]:
+    if old.origin != new.origin:
+        found = content_differences(old.content(), new.content(), tolerance, path)
+        yield from map(str, islice(found, DIFFERENCES_SHOWN_MAX))
 
 
 def _told(failure: KeptFailure | None) -> str:

@@ -522,7 +522,7 @@ def test_two_runs_differ_first_where_an_argument_does(tmp_path: Path) -> None:
     found = first_divergence(*records)
     assert found is not None
     assert (found.call, found.what) == (1, "an argument is another (then → now)")
-    assert found.details == ("[0][0]: 2 → 5",)
+    assert found.details == ("x: 2 → 5",)
     assert first_divergence(records[0], records[0]) is None
 
 
