@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterator
-from itertools import chain, product, zip_longest
+from itertools import chain, product, starmap, zip_longest
 from typing import Any, NamedTuple, TypeAlias
 
 from cloudburst_nb.content import Content, Tree, digest_of, pack_tree
@@ -19,7 +19,6 @@ from cloudburst_nb.records.showing import (
     SHOWN_PARTS_MAX,
     are_contents,
     array_of,
-    element_text,
     kind_name,
     show,
 )
@@ -272,7 +271,7 @@ class _Comparison:
             yield from self._elements(old, new, path)
 
     def _elements(self, old: Tree, new: Tree, path: str) -> Iterator[Difference]:
-        import numpy as np
+        from cloudburst_nb.records.elements import elements_apart  # it imports NumPy
 
         mine, theirs = (
             array_of(old[1], old[2], self._data(tree[3], at)) for at, tree in enumerate((old, new))
@@ -280,28 +279,7 @@ class _Comparison:
         if mine is None or theirs is None:
             yield Difference(path, show(old), show(new))
         else:
-            yield from self._fields(np, mine, theirs, path)
-
-    def _fields(self, np: Any, mine: Any, theirs: Any, path: str) -> Iterator[Difference]:
-        if mine.dtype.names is not None:
-            for name in mine.dtype.names:
-                yield from self._fields(np, mine[name], theirs[name], f"{path}[{name!r}]")
-            return
-        shape, mine, theirs = list(mine.shape), mine.ravel(), theirs.ravel()
-        apart = self._apart(np, mine, theirs)
-        if apart.any():
-            yield _first_apart(np, mine, theirs, apart, shape, path)
-
-    def _apart(self, np: Any, mine: Any, theirs: Any) -> Any:
-        same = mine == theirs
-        if mine.dtype.kind in "fcmM":
-            same |= np.isnan(mine) & np.isnan(theirs)
-        if self.tolerance and mine.dtype.kind in "fciu":
-            with np.errstate(invalid="ignore"):
-                larger = np.maximum(np.abs(_wide(np, mine)), np.abs(_wide(np, theirs)))
-                limit = self.tolerance.absolute + self.tolerance.relative * larger
-                same |= (_distance(np, mine, theirs) <= limit) & np.isfinite(limit)
-        return ~same
+            yield from starmap(Difference, elements_apart(mine, theirs, *self.tolerance, path))
 
     def _data(self, data: Any, which: int) -> bytes | None:
         if isinstance(data, bytes):
@@ -320,34 +298,6 @@ _WAYS: dict[str, Callable[[_Comparison, Tree, Tree, str], Iterator[Difference]]]
     "code": _Comparison._functions,
     "scalar": _Comparison._scalars,
 }
-
-
-def _first_apart(np: Any, mine: Any, theirs: Any, apart: Any, shape: list[int], path: str) -> Difference:
-    """The first element that differs, and how many do."""
-    first = int(np.flatnonzero(apart)[0])
-    place = [int(step) for step in np.unravel_index(first, shape)] if shape else ""
-    count = f"{int(apart.sum()):,} of {len(mine):,} elements differ"
-    told = "" if len(mine) == 1 else f" ({count}{_most(np, mine, theirs)})"
-    return Difference(f"{path}{place}", element_text(mine[first]), element_text(theirs[first]) + told)
-
-
-def _distance(np: Any, mine: Any, theirs: Any) -> Any:
-    """Element by element; as floats, whole numbers beyond 2**53 would be their neighbours too."""
-    if mine.dtype.kind in "iu":
-        return np.maximum(mine, theirs).astype("u8") - np.minimum(mine, theirs).astype("u8")
-    return np.abs(_wide(np, mine) - _wide(np, theirs))
-
-
-def _wide(np: Any, numbers: Any) -> Any:
-    """As fractions of 64 bits at least."""
-    return numbers.astype(np.result_type(numbers.dtype, float), copy=False)
-
-
-def _most(np: Any, mine: Any, theirs: Any) -> str:
-    if mine.dtype.kind not in "fiu":
-        return ""
-    with np.errstate(all="ignore"):
-        return f", by at most {float(np.nanmax(_distance(np, mine, theirs))):.3g}"
 
 
 def _number(tree: Tree) -> complex | None:
