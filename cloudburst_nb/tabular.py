@@ -1,4 +1,4 @@
-"""What tables and NumPy's derived arrays consist of, however that lies in memory.
+"""What tables, images and NumPy's derived arrays consist of, however that lies in memory.
 
 Law: a value in, its parts out; no library is imported before somebody has a value of it. What is not known
 here has no parts, and `content` takes it as it is pickled.
@@ -25,7 +25,7 @@ LISTED_ROWS_MAX = 10_000
 
 
 def parts_of(value: object) -> Parts | None:
-    """The parts of a table, a column or an array of a derived class; None of all else.
+    """The parts of a table, a column, an image or an array of a derived class; None of all else.
 
     Examples
     --------
@@ -71,6 +71,25 @@ def _masked(array: Any) -> Parts:
 
 def _row(row: Any) -> Parts:
     return [*((f"[{name!r}]", row[name]) for name in row.dtype.names), (".dtype", str(row.dtype))]
+
+
+# ---------------------------------------------------------------- Pillow
+
+
+def _image(image: Any) -> Parts | None:
+    """With a palette its numbers are codes, for which no tolerance is to hold."""
+    import numpy
+    from PIL.Image import Image
+
+    if not isinstance(image, Image) or image.mode in ("P", "PA"):
+        return None
+    opened = [(".filename", image.filename)] if hasattr(image, "filename") else []
+    return [
+        *_attributes(image, "mode", "size"),
+        (ELEMENTS, numpy.asarray(image)),
+        (".info", image.info),
+        *opened,
+    ]
 
 
 # ---------------------------------------------------------------- pandas
@@ -259,5 +278,5 @@ _BY_NAME: dict[tuple[str, str], Callable[[Any], Parts | None]] = {
     )
     for name in names.split()
 }
-_BY_LIBRARY = {"pyarrow": _arrow_column}
-"""Arrow has a class of arrays for each type of elements."""
+_BY_LIBRARY: dict[str, Callable[[Any], Parts | None]] = {"pyarrow": _arrow_column, "PIL": _image}
+"""Arrow has a class of arrays for each type of elements, and Pillow one of images for each format."""
