@@ -551,3 +551,17 @@ def test_a_replay_passes_over_addresses_in_what_is_raised(tmp_path: Path) -> Non
         cb.function(refuse)().exception()
     outcome = replay_of(read(tmp_path / "r"))
     assert (outcome.divergences, outcome.steps) == ([], 1)
+
+
+@pytest.mark.usefixtures("alone")
+def test_calls_are_timed_again_with_the_threads_that_their_executors_had(tmp_path: Path) -> None:
+    notes = tmp_path / "threads"
+
+    def note() -> None:
+        with notes.open("a") as file:
+            file.write(os.environ["OPENBLAS_NUM_THREADS"])
+
+    with cb.up(1, threads=3), cb.record(tmp_path / "r"):
+        cb.function(note)().get()
+    speed.measure(read(tmp_path / "r"))
+    assert notes.read_text() == "33"
