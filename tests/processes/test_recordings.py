@@ -218,6 +218,7 @@ def test_each_way_out_of_a_client_is_watched() -> None:
     assert known | asked == watched | {
         "answer",
         "release_company",
+        "release_cancels",
         "abandon",
         "new_number",
         "settled",
