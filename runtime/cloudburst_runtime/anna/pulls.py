@@ -19,13 +19,14 @@ from cloudburst_runtime.unanswered import Question, Unanswered, at_rest
 
 
 class _Waiting:
-    """A request that waits for so many answers; ``replies``: those that are made one."""
+    """A request that waits for the answers of some stores; ``replies``: those that are made one."""
 
-    __slots__ = ("event", "left", "replies")
+    __slots__ = ("event", "left", "replies", "stores")
 
-    def __init__(self, event: Received, left: int, replies: list[Any]) -> None:
+    def __init__(self, event: Received, stores: tuple[PeerName, ...], replies: list[Any]) -> None:
         self.event = event
-        self.left = left
+        self.stores = stores
+        self.left = len(stores)
         self.replies = replies
 
 
@@ -108,7 +109,7 @@ class Pulls:
         name = (event.peer, event.message.req)  # type: ignore[union-attr]
         if name in self._waiting:
             return []
-        waiting = self._waiting[name] = _Waiting(event, len(asks), [*found])
+        waiting = self._waiting[name] = _Waiting(event, (*asks,), [*found])
         sends: list[Send] = []
         for store, message in asks.items():
             self._req += 1
@@ -140,6 +141,11 @@ class Pulls:
         """What was asked for; nothing if the answer is not waited for."""
         asked = self._asked.open.get(req)
         return asked.message.keys if asked is not None and isinstance(asked.message, Pull) else []
+
+    def stores(self, req: int) -> tuple[PeerName, ...]:
+        """All that were asked for the same request."""
+        asked = self._asked.open.get(req)
+        return () if asked is None else asked.waiting.stores
 
     def doubts(self, req: int) -> dict[str, Answers]:
         """Which of them were in doubt then."""

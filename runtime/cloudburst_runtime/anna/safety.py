@@ -1,8 +1,13 @@
 """What one crash could lose, and that nobody sees it before a second store has it.
 
 Law: a change that only this store has is neither acknowledged nor shown, to readers or to caches; whatever
-shows it is kept back (`withheld`), and given out once two owners have it, this store being one while it
-is an owner. A key with one owner is safe once that has it.
+shows it is kept back (`withheld`), and given out once most owners have it, two at least, this store being
+one while it is an owner. A key with one owner is safe once that has it.
+
+Two would do against a crash. But a put has to hear of each deletion that was acknowledged before it, and a
+deletion of each put: so their owners have to overlap (Gifford, "Weighted Voting for Replicated Data", SOSP
+1979). What an atomic call publishes waits for all owners: one that lacks it might end it with a deletion that
+counts as earlier.
 """
 
 from __future__ import annotations
@@ -67,8 +72,8 @@ class Safety:
                 part = _travelling(record, not self._exchange.afar.keys().isdisjoint(partners))
             self._exchange.change(key, part, first or record.seq, partners, record.nbytes)
 
-    def _is_safe(self, key: str, seq: int) -> bool:
-        """Whether two owners have the key's changes up to this one, or all if there are fewer.
+    def _is_safe(self, key: str, seq: int, for_all: bool = False) -> bool:
+        """Whether most owners have the key's changes up to this one, or all of them.
 
         This store does not count once the key is others': after two deaths, only owners are waited for.
         """
@@ -76,7 +81,9 @@ class Safety:
         having = 0
         for name in partners:  # asked twice for each put: a generator would take longer than the rest
             having += self._exchange.has(name, key, seq)
-        return having == len(partners) or having >= 2 or (having == 1 and self._owns(key))
+        if for_all or having in (0, len(partners)):
+            return having == len(partners)
+        return 2 * having >= len(partners) if self._owns(key) else 2 * having > len(partners)
 
     def _unsafe(self, keys: Iterable[str]) -> list[tuple[str, int]]:
         """The keys whose last change only this store may have."""
@@ -97,7 +104,10 @@ class Safety:
             message = effect.message if type(effect) is Send else None
             if isinstance(message, GetReply) and write is not None:  # it waited for this key, and others
                 self._withheld.add(Kept(effect, shows + self._unsafe(self._withheld.keys)))
-            elif isinstance(message, (GetReply, Update)) or _is_merged(write, message) or _is_taken(message):
+            elif is_merged(write, message):
+                is_published = type(write) is Put and write.made > 0
+                self._withheld.add(Kept(effect, shows, type(write) is Delete, is_published))
+            elif isinstance(message, (GetReply, Update)) or _is_taken(message):
                 self._withheld.add(Kept(effect, shows))
             else:
                 out.append(effect)
@@ -115,19 +125,34 @@ class Safety:
         """The values of these keys are lost, perhaps untold: who waits for an answer will ask again."""
         self._withheld.drop({change for change in self._withheld.shown if change[0] in keys})
 
+    def ended(self, key: str) -> None:
+        """The key is deleted here. Writes that wait were before that, and another owner may have shown them:
+        they are not to be made again."""
+        generation = self._replica.records.generation(key)
+        for kept in self._withheld.take(key):
+            self._withheld.add(kept._replace(ended_by=generation))
+
     def release(self, key: str) -> Effects:
         """Give out what shows nothing any more that is not safe."""
         effects: Effects = []
         for kept in self._withheld.take(key):
-            shows = [(key, seq) for key, seq in kept.shows if not self._is_safe(key, seq)]
+            shows = [(key, seq) for key, seq in kept.shows if not self._is_safe(key, seq, kept.for_all)]
             if shows:
                 self._withheld.add(kept._replace(shows=shows))
                 continue
-            reply, record = kept.send.message, self._replica.records.find(key)
-            if isinstance(reply, PutReply) and record is not None:  # if that has ended, it is put again
-                reply.generation = max(reply.generation, record.generation)
+            self._tell_of_deletion(key, kept)
             effects.append(kept.send)
         return effects
+
+    def _tell_of_deletion(self, key: str, kept: Kept) -> None:
+        """If another store's has overtaken a put, that is made again. So is a deletion where there is a third
+        owner, for a put may have been acknowledged that this one had not heard of."""
+        reply = kept.send.message
+        if isinstance(reply, PutReply):
+            record = self._replica.records.find(key)
+            if record is not None and record.generation > max(reply.generation, kept.ended_by):
+                reply.generation = record.generation
+                reply.outdated = kept.deletes and len(self._partners(key)) > 1
 
 
 def _travelling(record: Stored, afar: bool) -> int:
@@ -137,7 +162,7 @@ def _travelling(record: Stored, afar: bool) -> int:
     return record.nbytes if afar else record.nbytes - shared_bytes(record.lattice)
 
 
-def _is_merged(write: Put | Delete | None, reply: Any) -> bool:
+def is_merged(write: Put | Delete | None, reply: Any) -> bool:
     """Whether this acknowledges a write that was merged, and not one that has to be put again."""
     if write is None or not isinstance(reply, PutReply):
         return False

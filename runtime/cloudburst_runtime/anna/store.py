@@ -6,9 +6,11 @@ reader has seen. With one store this file hands on, and does nothing else. What 
 
 *Who serves.* The current owners of a key serve it (`owners`); others answer `Elsewhere`, with the ring.
 
-*Writes* go to any owner. It merges, tells the other owners (`exchange`), and acknowledges once one of them
-has the change (`safety`): so two have it, whichever one dies. If a deletion overtook it there, the writer is
-told to put again. A put that is to be made once is taken of one attempt alone (`fences`).
+*Writes* go to any owner. It merges, tells the other owners (`exchange`), and acknowledges once most owners
+have the change (`safety`): so two have it, whichever one dies. If a deletion overtook it there, the writer is
+told to put again. Of three owners or more, one may not know of a deletion that was acknowledged: so it hears
+the others also for a put that changes nothing. A put that is to be made once is taken of one attempt alone
+(`fences`).
 
 *Reads* go to any owner, and carry the floor of their session. An owner that is not informed up to it *pulls*
 the key from the stores concerned before it answers. So it does before it takes an addition that depends on
@@ -35,6 +37,7 @@ from cloudburst_runtime.anna.durable import key_of
 from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.partner import BETWEEN_STORES, TIMER, Effects
 from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.anna.safety import is_merged
 from cloudburst_runtime.anna.shelf import includes
 from cloudburst_runtime.anna.stored import Stored, changes_in
 from cloudburst_runtime.anna.surveyor import Surveyor
@@ -66,9 +69,13 @@ from cloudburst_runtime.unanswered import at_rest
 from cloudburst_runtime.vectors import Vector
 
 Request = Put | Delete | Get
+Stores = tuple[PeerName, ...]
 
 ROUTINE = frozenset((Put, Delete, Get, Gossip, Heard, Pull, Pulled))
 """Messages that make nothing due sooner than the shortest of a store's intervals from now."""
+TOLD_BYTES_MAX = 4096
+"""For a put that changes nothing, a value up to this size is told again, which waits for most owners. Of a
+larger one all are asked whether they have more."""
 
 
 class StoreCore(Surveyor):
@@ -324,7 +331,8 @@ class StoreCore(Surveyor):
             return False
         return not self._ring().is_past(store)
 
-    def _serve(self, peer: PeerName, message: Request, now: Millis) -> Effects:
+    def _serve(self, peer: PeerName, message: Request, now: Millis, asked: Stores = ()) -> Effects:
+        """``asked``: the stores whose answers it has waited for."""
         if type(message) is Put and message.once and self._is_overtaken(message):
             return [
                 Send(peer, Failed(message.req, Failure(OVERTAKEN, "a later attempt of the call commits")))
@@ -335,14 +343,31 @@ class StoreCore(Surveyor):
         if isinstance(message, Get):
             self.usage.note(message.keys, now)
             return self.safety.guard(message.keys, effects)
-        self.usage.note([message.key], now)
+        key = message.key
+        self.usage.note([key], now)
         if records.seq != before:
-            self._changed(message.key, now)
+            self._changed(key, now)
+            if type(message) is Delete:
+                self.safety.ended(key)
         else:
-            self._name_version(message.key, effects)
+            self._name_version(key, effects)
+            if type(message) is Put and key in records.live:
+                effects = self._confirmed(peer, message, effects, asked, now)
         if records.seq != before or not self._ring().is_settled:
-            self.safety.tell(message.key)
-        return self.safety.guard([message.key], effects, message) + self._flush(now)
+            self.safety.tell(key)
+        return self.safety.guard([key], effects, message) + self._flush(now)
+
+    def _confirmed(self, peer: PeerName, put: Put, effects: Effects, asked: Stores, now: Millis) -> Effects:
+        """A put has changed nothing, but two other owners may have acknowledged a deletion of its key."""
+        key, partners = put.key, self._partners(put.key)
+        others = [each for each in effects if not (type(each) is Send and is_merged(put, each.message))]
+        if len(partners) < 2 or len(others) == len(effects):
+            return effects
+        if put.made or self.replica.records.live[key].nbytes <= TOLD_BYTES_MAX:
+            self.safety.tell(key)
+        elif not all(store in asked for store in partners):
+            return others + self.pulls.begin(Received(peer, put), {store: [key] for store in partners}, now)
+        return effects
 
     def _name_version(self, key: str, effects: Effects) -> None:
         """A write has changed nothing: its writer's floor needs the other stores' changes that include it."""
@@ -390,10 +415,10 @@ class StoreCore(Surveyor):
         if (asked := self.pulls.doubts(message.req)) or message.doubted:
             hear(asked, peer, zip(keys, message.entries, strict=False))
             self._doubt([key for key in message.doubted if key in keys and key not in asked], now)
-        event = self.pulls.take(message.req)
-        return effects if event is None else effects + self._serve_pulled(event, now)
+        stores, event = self.pulls.stores(message.req), self.pulls.take(message.req)
+        return effects if event is None else effects + self._serve_pulled(event, stores, now)
 
-    def _serve_pulled(self, event: Received, now: Millis) -> Effects:
+    def _serve_pulled(self, event: Received, asked: Stores, now: Millis) -> Effects:
         """All have answered that a request waited for; it waits on if a key is still in doubt."""
         message: Any = event.message
         doubted = [*self._doubts.among(_keys(message))]
@@ -404,7 +429,9 @@ class StoreCore(Surveyor):
         for key in doubted:
             for store in self._doubts.settle(key, self._holders(key)):
                 lacking.setdefault(store, []).append(key)
-        return self.pulls.begin(event, lacking, now) if lacking else self._serve(event.peer, message, now)
+        if lacking:
+            return self.pulls.begin(event, lacking, now)
+        return self._serve(event.peer, message, now, asked)
 
     def _has_all(self, entries: dict[str, Entry | None], heads: list[str]) -> bool:
         """Whether what was said to be here still is: a version that cannot be read falls back to another."""

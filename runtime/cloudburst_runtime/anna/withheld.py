@@ -10,13 +10,21 @@ from collections.abc import Container
 from typing import NamedTuple
 
 from cloudburst_runtime.effects import Send
+from cloudburst_runtime.ids import Micros
 
 
 class Kept(NamedTuple):
-    """A message that was kept back, and the changes that it shows: keys, and numbers of changes."""
+    """A message that was kept back, and the changes that it shows: keys, and numbers of changes.
+
+    ``deletes``: it acknowledges a deletion. ``for_all``: it waits until every owner has them. ``ended_by``:
+    the generation of a deletion that this store has made of the key since.
+    """
 
     send: Send
     shows: list[tuple[str, int]]
+    deletes: bool = False
+    for_all: bool = False
+    ended_by: Micros = 0
 
 
 class Withheld:
