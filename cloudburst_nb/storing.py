@@ -253,7 +253,8 @@ class Keys(Connection):
     def delete(self, key: str, *, timeout: float | None = 60.0) -> None:
         """Delete a key; nothing happens if there is none.
 
-        With a ``state_dir`` it waits for the disk, whatever the ``durability``.
+        With a ``state_dir`` it waits for the disk, whatever the ``durability``. Another's put that has yet to
+        return may take effect afterwards: rarely even if its value was read before.
 
         Parameters
         ----------

@@ -185,7 +185,10 @@ class UserLibrary:
         return waits_for_disk(durability, self._core.config.state_dir)
 
     def delete(self, key: str) -> None:
-        """Delete a key. A write that was made without knowing of the deletion does not revive it."""
+        """Delete a key. A write that was made without knowing of the deletion does not revive it.
+
+        A put that has yet to return may take effect afterwards, though: rarely even if it was read before.
+        """
         self._do("delete", (check_name(key, "key"),))
 
     get_object = get
