@@ -39,6 +39,7 @@ from . import (
     hashing,
     inplace,
     members,
+    methods,
     models,
     reads,
     slices,
@@ -60,7 +61,7 @@ STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
 _MAKERS = frozenset(
     (definitions.defined, bytecode.code, members.member, _make_function, _function_setstate, subimport)
-) | {inplace.identity, inplace.new_module, inplace.complete, definitions.family}
+) | {inplace.identity, inplace.new_module, inplace.complete, definitions.family, methods.bound}
 """Most pickles of code refer to these. They go by name, which need not be found out each time."""
 _state_of = types.FunctionType(
     _function_getstate.__code__, _function_getstate.__globals__ | {"_find_imported_submodules": lambda *_: []}
@@ -389,6 +390,8 @@ class ValuePickler(SlicingPickler):
         kind = type(obj)
         if kind in self.ordinary:
             return NotImplemented
+        if kind is types.MethodType:
+            return self._method(obj)
         if not issubclass(kind, (type, types.FunctionType)) and kind is not types.ModuleType:
             if kind is slices.Slice and self.defines:
                 self._meet_code(obj)
@@ -413,6 +416,16 @@ class ValuePickler(SlicingPickler):
         if reduced is NotImplemented:
             self.named[id(obj)] = obj
         return reduced
+
+    def _method(self, method: types.MethodType) -> Any:
+        self.kinds.add(types.MethodType)
+        if self._own or self._modules or not self.defines or (cls := methods.class_of(method)) is None:
+            return NotImplemented
+        if self._as_defined(cls):
+            known = next(each for each in self._defined if cls in each.classes)
+            return methods.reduced(method, cls, known, _dumps_alone) or NotImplemented
+        self._meet_code(cls)  # as it would soon; to ask for its definition again would count as another try
+        return NotImplemented
 
     def _may_go_beside(self, function: types.FunctionType) -> bool:
         is_theirs = self._own or any(each.makeup.reaches(function) for each in self._defined)
@@ -441,6 +454,11 @@ class ValuePickler(SlicingPickler):
         if self._own or self._defined:
             raise Unsteady
         self.defines = False
+
+
+def _dumps_alone(function: object) -> bytes:
+    ValuePickler(file := io.BytesIO(), None, defines=False).dump(function)
+    return file.getvalue()
 
 
 def submodules(function: types.FunctionType) -> list[types.ModuleType]:

@@ -60,16 +60,18 @@ class Definition(NamedTuple):
     """To its mutables, when they were unpickled: with more, somebody has kept one."""
 
     def __reduce__(self) -> Any:
-        return family, (self._argument(),)
+        return family, (as_argument(self.data),)
 
     def reduced(self, cls: type) -> Any:
         """How a pickle has one of its classes."""
-        return (
-            (getitem, (self, self.classes.index(cls))) if self.classes[1:] else (defined, (self._argument(),))
-        )
+        if self.classes[1:]:
+            return getitem, (self, self.classes.index(cls))
+        return defined, (as_argument(self.data),)
 
-    def _argument(self) -> bytes | pickle.PickleBuffer:
-        return self.data if len(self.data) < BESIDE_BYTES_MIN else pickle.PickleBuffer(self.data)
+
+def as_argument(data: bytes) -> bytes | pickle.PickleBuffer:
+    """A pickle as another has it."""
+    return data if len(data) < BESIDE_BYTES_MIN else pickle.PickleBuffer(data)
 
 
 Checked = dict[type, Definition]

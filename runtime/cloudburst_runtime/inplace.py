@@ -217,6 +217,11 @@ def lend(cls: type, attributes: Mapping[str, Any]) -> None:
             setattr(cls, name, part)
 
 
+def is_defined_here(cls: type) -> bool:
+    """Whether a class that travels by value is at home."""
+    return cls in _defined_here
+
+
 def leaves(cls: type) -> None:
     """A class is about to travel by value."""
     if not editions.has_come(cls):
