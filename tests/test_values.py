@@ -298,6 +298,32 @@ def test_what_only_has_the_name_of_such_a_module_in_it_is_encoded_once(
         assert encode(telling) is telling
 
 
+def test_nor_is_a_long_one_encoded_twice_or_read_on_trial(
+    beside: types.ModuleType, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name in ("encode_by_value", "refers_to"):
+        monkeypatch.setattr(f"cloudburst_runtime.values.{name}", pytest.fail)
+    for length in (1, 1_000_000):
+        value = {beside.__name__: Fraction(1, 3), "text": "a" * length}
+        assert decode(encode(value)) == value
+
+
+@pytest.mark.parametrize("length", [1, 1_000_000])
+def test_what_else_pickle_would_name_in_such_a_module_travels_by_value(
+    beside: types.ModuleType, monkeypatch: pytest.MonkeyPatch, length: int
+) -> None:
+    exec("import functools\n@functools.cache\ndef cached(x): return 2 * x", beside.__dict__)
+    beside.__path__ = []
+    BY_VALUE.set([beside])
+    later = types.ModuleType(f"{beside.__name__}.later")
+    exec("def half(x): return x / 2", later.__dict__)
+    monkeypatch.setitem(sys.modules, later.__name__, later)
+    sent = [encode([Fraction(1), "a" * length, each]) for each in (beside.cached, later.half)]
+    for module in (beside, later):
+        monkeypatch.delitem(sys.modules, module.__name__)
+    assert [decode(each)[2](4) for each in sent] == [8, 2]
+
+
 def test_a_module_that_was_unloaded_keeps_nothing_from_travelling(
     beside: types.ModuleType, monkeypatch: pytest.MonkeyPatch
 ) -> None:

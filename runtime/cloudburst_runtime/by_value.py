@@ -80,6 +80,8 @@ class ByValueModules:
         self.tops: list[str] = []
         """Those that are in no package which travels by value, too."""
         self.marks: tuple[bytes, ...] = (MAIN,)
+        self._within: list[bytes] = []
+        """How the names of modules begin that lie in these."""
         self._lock = threading.RLock()  # in Python 3.14 an interrupt may leave it taken
         self._users: set[object] = set()
         self._taken: Set[str] = frozenset()
@@ -93,6 +95,18 @@ class ByValueModules:
         # What lies in a package that is there too has its name within its own.
         self.tops = [name for name in self.names if name.rpartition(".")[0] not in self.names]
         self.marks = (MAIN, *(name.encode() for name in self.tops))
+        self._within = [f"{name}.".encode() for name in self.tops if "__path__" in vars(self.names[name])]
+
+    def may_be_named(self, data: bytes, kinds: Iterable[type]) -> bool:
+        """Whether a pickle of `by_name`, of objects of these types, may name what would do better by value.
+
+        That has refused the classes and functions of these modules. What is left goes by its name as they do,
+        such as a cached function; or is of a module in one of these packages that was imported since.
+        """
+        has_reducer = Pickler.dispatch_table.__contains__
+        if any(has_reducer(kind) or models.is_validated_call(kind) for kind in kinds):
+            return True
+        return any(data.find(beginning) >= 0 for beginning in self._within)
 
     @contextlib.contextmanager
     def registered(self) -> Iterator[None]:

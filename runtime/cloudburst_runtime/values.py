@@ -187,7 +187,9 @@ def encode(value: object, same_bytes: bool = False, series: Series | None = None
         data = file.getvalue()
         for mark in BY_VALUE.marks:
             if data.find(mark) >= 0:  # in a third less time than with `in`, which tries the mark as a number
-                if mark is MAIN or file.long or refers_to(data, BY_VALUE.tops):
+                if mark is MAIN or (
+                    BY_VALUE.may_be_named(data, kinds) and (file.long or refers_to(data, BY_VALUE.tops))
+                ):
                     return encode_by_value(value, series)
                 break  # modules are often called as something that is in many values
     return _written(file, buffers, kinds)
