@@ -77,7 +77,7 @@ test: $(VENV)/.test $(VENV)/.browser  ## lint, and every test; the browser's nee
 
 # Those that read bytecode, or rely on how classes, modules and forks are made: that changes with each Python.
 OF_PYTHON := $(patsubst %,tests/test_%.py,annotated beside bytecode capturing defining definitions display_preview enums expressions \
-  glossary hashing makeup models mutables series slices \
+  glossary hashing makeup methods models mutables series slices \
   packaging record_contents remote_tracebacks routine sameness sandbox start_up structs submodules values) \
   tests/processes/test_edits.py tests/processes/test_respite.py \
   tests/processes/test_failures.py::test_nobody_is_warned_of_the_threads_beside_a_fork \
