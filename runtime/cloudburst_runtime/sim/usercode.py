@@ -254,10 +254,11 @@ class UserCode:
         if self.tasks[0].mailbox:
             self._continue(STEP_MS, self._mail)
             return
-        self._continue(span, self._mail)
-        self._listening = True
+        self._continue(span, lambda: self._mail() if self._turn == turn else [])
+        self._listening, turn = True, self._turn
 
     def _mail(self) -> list[tuple[str, Any]]:
+        self._listening = False
         return [(sender, decode(body)) for sender, body in self.tasks[0].take_mail()]
 
     # ------------------------------------------------------------ the end
