@@ -234,8 +234,8 @@ class Futures(Caller):
     def cancel(self, *futures: Any) -> int:
         """Give up futures (or iterables of futures), as `CloudburstFuture.cancel` does each.
 
-        Executors hear of all at once. Of a loop they hear in pieces, and one whose call is interrupted may
-        begin the next, though that is about to be cancelled too.
+        Executors hear of all at once. In a loop it takes longer, and an executor whose call is interrupted
+        begins the next one, though that is about to be cancelled too.
 
         Returns
         -------

@@ -218,7 +218,6 @@ def test_each_way_out_of_a_client_is_watched() -> None:
     assert known | asked == watched | {
         "answer",
         "release_company",
-        "release_cancels",
         "abandon",
         "new_number",
         "settled",

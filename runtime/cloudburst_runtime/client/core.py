@@ -579,14 +579,8 @@ class ClientCore:
         if call is None:
             return []
         self.leases.leave(call)
-        return self._resolve(call, _cancelled(call), now)
-
-    def outcome_of_cancel(self, number: int) -> Result | None:
-        """What a call ends with when it is cancelled; None unless that concerns its executors alone."""
-        call = self.calls.get(number)
-        if call is None or call.header is None or number in self.blocked or self.dispatcher.waiting.count:
-            return None
-        return failed(call, _cancelled(call))
+        failure = Failure("CallCancelled", f"the call of {call.target!r} was cancelled")
+        return self._resolve(call, failure, now)
 
     def _on_cancel_all(self, numbers: list[int], now: Millis) -> Effects:
         effects = self.dispatcher.give_up_all(filter(None, map(self.calls.get, numbers)), now)
@@ -675,7 +669,3 @@ class ClientCore:
         elif any(self.dispatcher.silence.doubted.values()):  # nobody else would look before the next call
             effects.append(self.relief.arm(now))
         return effects
-
-
-def _cancelled(call: OwnedCall) -> Failure:
-    return Failure("CallCancelled", f"the call of {call.target!r} was cancelled")

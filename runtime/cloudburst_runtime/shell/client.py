@@ -48,7 +48,6 @@ from cloudburst_runtime.scheduler.standstill import words
 from cloudburst_runtime.seconds import to_wait
 from cloudburst_runtime.shell import arena_file, descriptors, heap, holding, processors, seats
 from cloudburst_runtime.shell.arena import Arena, copied
-from cloudburst_runtime.shell.cancels import HELD_MAX, HOLD_MS, Cancels
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.company import Company
 from cloudburst_runtime.shell.handoff import Handoff
@@ -170,7 +169,6 @@ class ClientShell:
         self.loop.before_waiting = self._before_waiting
         self._waiting = self.core.dispatcher.waiting
         self._company = Company(self._waiting, config.together_ms, self._remind, self.core.is_one_task)
-        self.cancels = Cancels()
         self.meanwhile: Callable[[], None] | None = None
         """What can wait until a thread waits."""
         self._alarm: Alarm | None = None
@@ -241,8 +239,6 @@ class ClientShell:
         """Start a call; ``sink`` gets its outcome."""
         if self.closed_because:
             self.check()
-        if self.cancels.held:
-            self.release_cancels()
         if self._seen_here is not None:
             self.core.awaiting.made(inplace.calls(), [call])
             self._hear_executor()
@@ -334,9 +330,7 @@ class ClientShell:
         self._look(now_ms())
 
     def release_company(self) -> None:
-        """Let no call wait for others, and no cancel."""
-        if self.cancels.held:
-            self.release_cancels()
+        """Let no call wait for others."""
         if self._company.calls:
             self._submit_company()
 
@@ -378,8 +372,6 @@ class ClientShell:
 
     def _before_waiting(self) -> None:
         """Whoever waits, or looks for results, does not let calls wait for company."""
-        if self.cancels.held:
-            self.release_cancels()
         if self._company.calls:
             self._submit_company()
         if self._waiting.count:
@@ -390,36 +382,8 @@ class ClientShell:
     def cancel(self, number: int) -> None:
         """Give a call up; its sink gets `CallCancelled` unless it has an outcome already."""
         if number in self._sinks and not self.closed_because:
-            if not (self.cancels.may_hold(began := now_ms()) and self._hold_cancel(number)):
-                self.release_company()
-                self.loop.post(CancelCall(number))
-            elif len(self.cancels.held) >= HELD_MAX:
-                self.release_cancels()
-            self.cancels.note(began, now_ms())
-
-    def _hold_cancel(self, number: int) -> bool:
-        """End a call for its sink alone (`cancels`); False if the core has to hear of it now.
-
-        No other thread is woken for it: one that waits for this call is when the core hears.
-        """
-        if self._company.calls or self.loop.amid():
-            return False
-        with self.loop.lock:
-            outcome = self.core.outcome_of_cancel(number)
-            if holds := outcome is not None and self._set_alarm(now_ms() + HOLD_MS):
-                self.cancels.held.append(number)
-                self._resolve(Resolve(number, outcome))
-        self.loop.settle()
-        return holds
-
-    def release_cancels(self) -> None:
-        """Let the core hear of those that are held."""
-        if not self.closed_because:
-            self.loop.post_all(self._held_cancels())
-
-    def _held_cancels(self) -> Iterator[CancelAll]:
-        """They are taken with the lock held: what another thread does next comes after them."""
-        yield CancelAll(self.cancels.take())
+            self.release_company()
+            self.loop.post(CancelCall(number))
 
     def cancel_all(self, numbers: list[int]) -> None:
         """The same of several at once: who is interrupted may have waited for many thousands."""
@@ -501,23 +465,20 @@ class ClientShell:
     def _set_timer(self, effect: SetTimer) -> None:
         self.loop.set_timer(effect)
         if effect.key == dispatch.TIMER:  # it is for what a notebook that computes is not to hold up
-            self._set_alarm(effect.due)  # without one the loop's timer has to do, a little later
+            try:
+                self._set_alarm(effect.due)
+            except RuntimeError:  # no thread: then the loop's timer has to do, a little later
+                return
+            except (OSError, ImportError) as error:  # and so without a descriptor
+                if not descriptors.is_shortage(error):
+                    raise
 
-    def _set_alarm(self, due: Millis) -> bool:
-        """False if there is no thread for it, or no descriptor."""
-        try:
-            if self._alarm is None:
-                from cloudburst_runtime.shell.alarm import Alarm  # not everybody sends that much
+    def _set_alarm(self, due: Millis) -> None:
+        if self._alarm is None:
+            from cloudburst_runtime.shell.alarm import Alarm  # not everybody sends that much
 
-                self._alarm = Alarm(self._ring)
-            self._alarm.set(due)
-        except RuntimeError:
-            return False
-        except (OSError, ImportError) as error:
-            if not descriptors.is_shortage(error):
-                raise
-            return False
-        return True
+            self._alarm = Alarm(self._ring)
+        self._alarm.set(due)
 
     def _ring(self) -> None:
         """Calls have waited for company long enough, and nobody reads."""
@@ -571,8 +532,6 @@ class ClientShell:
         """
         if self.closed_because:
             return
-        if self.cancels.held:
-            self.release_cancels()
         self.closed_because = because
         self.loop.close()
         if self._alarm is not None:

@@ -25,7 +25,6 @@ from cloudburst_runtime.lattices.wrap import detached
 from cloudburst_runtime.messages import Failure
 from cloudburst_runtime.seconds import to_wait
 from cloudburst_runtime.shell.arena import Arena
-from cloudburst_runtime.shell.cancels import Cancels
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.interrupts import Interrupts
 from cloudburst_runtime.shell.leaving import Leaving
@@ -42,16 +41,12 @@ class Client(Protocol):
     core: ClientCore
     loop: Loop
     arena: Arena
-    cancels: Cancels
 
     def check(self) -> None:
         """Raise if it can do nothing any more."""
 
     def release_company(self) -> None:
         """Let no call wait for others."""
-
-    def release_cancels(self) -> None:
-        """Let the core hear of those that are held."""
 
 
 class Requests:
@@ -102,8 +97,6 @@ class Requests:
         """A store operation: ``read`` keys, ``write`` key and lattice, ``delete`` key."""
         timeout = to_wait(timeout)
         self._client.check()
-        if self._client.cancels.held:  # their calls may wait for this very key
-            self._client.release_cancels()
         if self._hear_executor is not None:
             self._hear_executor()
             inplace.asks(kind, arguments[0])
