@@ -151,7 +151,8 @@ def up(
     replication
         How many of them keep each key: with two, which is what more than one store begin with, nothing that
         was acknowledged is lost when one dies. No more than there may be stores, unless
-        others can join from other hosts (``listen``).
+        others can join from other hosts (``listen``). A write waits for most of them; what an atomic call
+        writes for all, also for one that is stopped or whose disk is full.
     detach
         Leave it running when this process ends; ``connect(client.address)`` from another one. Functions, DAGs
         and keys stay; calls of this process that are not done by then are given up.

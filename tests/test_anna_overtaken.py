@@ -13,12 +13,12 @@ from cloudburst_runtime.anna.outbox import Answer
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Received, Send
+from cloudburst_runtime.effects import Persist, Received, Send, Timer, Unwritten
 from cloudburst_runtime.ids import NODE, HybridClock
 from cloudburst_runtime.lattices import Atomic
 from cloudburst_runtime.lattices.atomic import packed
 from cloudburst_runtime.lattices.wrap import delta, reveal
-from cloudburst_runtime.messages import Members, Ring
+from cloudburst_runtime.messages import Delete, Failure, Members, Ring
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
 
@@ -116,11 +116,56 @@ def test_a_large_value_does_not_travel_for_a_put_that_changes_nothing():
     assert net.bytes_passed < 1000
 
 
-def test_for_a_small_one_no_owner_is_waited_for_that_is_behind():
+@pytest.mark.parametrize("before", [SMALL, LARGE], ids=["small", "large"])
+def test_nor_does_it_wait_for_an_owner_that_is_silent_or_go_on_asking_that(before):
     net = Net(3)
-    net.put(writer := net.client("s3"), SMALL)
+    net.put(writer := net.client("s3"), before)
     net.slow = {("s3", NODE), (NODE, "s3")}
     assert net.put(writer, {"x"}) in net.answers
+    assert net.cores["s3"].pulls.due is None
+    assert net.in_the_end() == before
+
+
+def test_nor_does_it_hold_up_readers():
+    net = Net(3)
+    net.put(writer := net.client("s3"), SMALL)
+    net.slow = {("s2", "s3"), (NODE, "s3")}
+    assert net.put(writer, {"x"}) not in net.answers
+    assert net.get("s3") == SMALL
+
+
+def test_a_deletion_is_not_made_again_for_a_later_one_that_has_left_nothing():
+    """It would never end while another client goes on deleting."""
+    net = Net(3)
+    net.slow = {("s3", "s2"), ("s3", NODE), ("s2", "s3"), (NODE, "s3")}
+    first = net.delete(net.client("s3"))
+    net.delete(net.client(NODE))
+    generation = net.entry(NODE).generation
+    assert net.in_the_end(first) is None
+    assert net.entry(NODE).generation == generation
+
+
+def test_a_deletion_that_the_disk_has_refused_does_not_stand_for_the_end_of_a_put(monkeypatch):
+    net = Net(3)
+    deleter, writer, refused = net.client(NODE), net.client("s3"), net.client("s3")
+    net.slow = {(NODE, "s3"), ("s2", "s3")}
+    assert net.delete(deleter) in net.answers
+    put, store = net.put(writer, "new"), net.cores["s3"]
+    handle, store.replica.keeper._durable = store.handle, True
+
+    def with_a_full_disk(event, now):
+        effects = handle(event, now)
+        if type(event) is not Received or type(event.message) is not Delete:
+            return effects
+        persists = [each for each in effects if type(each) is Persist]
+        return handle(Unwritten(event, persists, Failure("StorageError", "full")), now)
+
+    monkeypatch.setattr(store, "handle", with_a_full_disk)
+    assert isinstance(net.answers[net.delete(refused)], Failure)
+    net.heal()
+    net.now += 2000
+    net._perform("s3", handle(Timer("store"), net.now))
+    assert net.in_the_end(put) == "new"
 
 
 @pytest.mark.parametrize("copies", [4, 5])

@@ -241,10 +241,10 @@ def test_who_puts_what_another_store_has_told_already_learns_which_change_includ
     """A third owner may not have heard of that yet."""
     bench = Bench("s2", "s3", replication=3)
     bench.tell("s2", Gossip(bench.told(1, 25), ["k"], [Entry(0, Max(9), {"s2": 25})]))
-    assert sent(bench.tell("c1", Put(1, "k", Max(7))), PutReply) == []  # both others may know of a deletion
-    assert bench.tell("s2", Heard(1, bench.told(1, 25))) == [
-        Send("c1", PutReply(1, 0, 1, version={"s2": 25}))
-    ]
+    asked = bench.tell("c1", Put(1, "k", Max(7)))  # both others may know of a deletion
+    assert sent(asked, PutReply) == []
+    pulled = Pulled(dict(sent(asked, Pull))["s2"].req, [Entry(0, Max(9), {"s2": 25})], bench.told(1, 25))
+    assert bench.tell("s2", pulled) == [Send("c1", PutReply(1, 0, 1, version={"s2": 25}))]
 
 
 def test_all_ask_the_same_owner_about_a_record_and_different_ones_about_other_keys() -> None:

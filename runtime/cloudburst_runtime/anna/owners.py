@@ -93,7 +93,7 @@ class Owners:
         return self.sources(key if key in self.apart else partition_of(key))
 
     def beyond_two(self, keys: list[str]) -> list[str]:
-        """Those of some keys that a store may have which is not one of the two that acknowledge a write."""
+        """Those of some keys that a store may have that is not among those that acknowledge a write."""
         if not self.is_settled or min(self.ring.replication, len(self._live)) > 2:
             return keys
         return [*filter(self.apart.__contains__, keys)] if self.apart else []

@@ -19,14 +19,15 @@ from cloudburst_runtime.unanswered import Question, Unanswered, at_rest
 
 
 class _Waiting:
-    """A request that waits for the answers of some stores; ``replies``: those that are made one."""
+    """A request that waits for so many answers of those that were ``asked``, each under a number;
+    ``replies``: those that are made one."""
 
-    __slots__ = ("event", "left", "replies", "stores")
+    __slots__ = ("asked", "event", "left", "replies")
 
-    def __init__(self, event: Received, stores: tuple[PeerName, ...], replies: list[Any]) -> None:
+    def __init__(self, event: Received, left: int, replies: list[Any]) -> None:
         self.event = event
-        self.stores = stores
-        self.left = len(stores)
+        self.left = left
+        self.asked: dict[PeerName, int] = {}
         self.replies = replies
 
 
@@ -95,6 +96,13 @@ class Pulls:
             asks[store] = Pull(0, keys, epoch=epoch, attempt=attempt, has=has)
         return self._begin(event, asks, now)
 
+    def poll(self, event: Received, key: str, stores: tuple[PeerName, ...], now: Millis) -> list[Send]:
+        """The same for one key, until so many have answered that they are a majority with this store."""
+        sends = self.begin(event, {store: [key] for store in stores}, now)
+        if sends:
+            self._waiting[event.peer, event.message.req].left = (len(stores) + 1) // 2  # type: ignore[union-attr]
+        return sends
+
     def ask_all(self, event: Received, stores: list[PeerName], now: Millis) -> list[Send]:
         """Ask these stores what a client has asked, which waits for all their answers."""
         return self.ask_further(event, event.message, stores, now)
@@ -109,11 +117,11 @@ class Pulls:
         name = (event.peer, event.message.req)  # type: ignore[union-attr]
         if name in self._waiting:
             return []
-        waiting = self._waiting[name] = _Waiting(event, (*asks,), [*found])
+        waiting = self._waiting[name] = _Waiting(event, len(asks), [*found])
         sends: list[Send] = []
         for store, message in asks.items():
             self._req += 1
-            message.req = self._req
+            message.req = waiting.asked[store] = self._req
             doubts = self._doubts(message.keys) if type(message) is Pull else {}
             sends.append(self._asked.ask(_Asked(store, message, waiting, doubts), now))
         return sends
@@ -145,7 +153,7 @@ class Pulls:
     def stores(self, req: int) -> tuple[PeerName, ...]:
         """All that were asked for the same request."""
         asked = self._asked.open.get(req)
-        return () if asked is None else asked.waiting.stores
+        return () if asked is None else (*asked.waiting.asked,)
 
     def doubts(self, req: int) -> dict[str, Answers]:
         """Which of them were in doubt then."""
@@ -169,6 +177,8 @@ class Pulls:
         return self.take(reply.req), asked.waiting.replies
 
     def _end(self, waiting: _Waiting) -> Received:
+        for req in waiting.asked.values():  # of a poll some are left
+            self._asked.take(req)
         event = waiting.event
         del self._waiting[event.peer, event.message.req]  # type: ignore[union-attr]
         return event

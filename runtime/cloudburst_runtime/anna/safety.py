@@ -115,6 +115,10 @@ class Safety:
 
     def refuse(self, changes: Container[tuple[str, int]], failure: Failure) -> Effects:
         """Changes were taken back: nothing that waited for them is given out, and writers learn why."""
+        for key in self._withheld.keys:  # a deletion among them has `ended` nothing
+            generation = self._replica.records.generation(key)
+            for kept in self._withheld.take(key):
+                self._withheld.add(kept if kept.ended_by <= generation else kept._replace(ended_by=0))
         return [
             Send(send.peer, Failed(send.message.req, failure))
             for send in self._withheld.drop(changes)
@@ -145,14 +149,15 @@ class Safety:
         return effects
 
     def _tell_of_deletion(self, key: str, kept: Kept) -> None:
-        """If another store's has overtaken a put, that is made again. So is a deletion where there is a third
-        owner, for a put may have been acknowledged that this one had not heard of."""
+        """If another store's has overtaken a put, that is made again. So is a deletion that has missed a
+        value: where there is a third owner, that may have been acknowledged without this one."""
         reply = kept.send.message
         if isinstance(reply, PutReply):
             record = self._replica.records.find(key)
             if record is not None and record.generation > max(reply.generation, kept.ended_by):
                 reply.generation = record.generation
-                reply.outdated = kept.deletes and len(self._partners(key)) > 1
+                has_missed = kept.deletes and record.lattice is not None
+                reply.outdated = has_missed and len(self._partners(key)) > 1
 
 
 def _travelling(record: Stored, afar: bool) -> int:

@@ -73,9 +73,6 @@ Stores = tuple[PeerName, ...]
 
 ROUTINE = frozenset((Put, Delete, Get, Gossip, Heard, Pull, Pulled))
 """Messages that make nothing due sooner than the shortest of a store's intervals from now."""
-TOLD_BYTES_MAX = 4096
-"""For a put that changes nothing, a value up to this size is told again, which waits for most owners. Of a
-larger one all are asked whether they have more."""
 
 
 class StoreCore(Surveyor):
@@ -332,7 +329,7 @@ class StoreCore(Surveyor):
         return not self._ring().is_past(store)
 
     def _serve(self, peer: PeerName, message: Request, now: Millis, asked: Stores = ()) -> Effects:
-        """``asked``: the stores whose answers it has waited for."""
+        """``asked``: the stores that were asked for its keys."""
         if type(message) is Put and message.once and self._is_overtaken(message):
             return [
                 Send(peer, Failed(message.req, Failure(OVERTAKEN, "a later attempt of the call commits")))
@@ -363,10 +360,10 @@ class StoreCore(Surveyor):
         others = [each for each in effects if not (type(each) is Send and is_merged(put, each.message))]
         if len(partners) < 2 or len(others) == len(effects):
             return effects
-        if put.made or self.replica.records.live[key].nbytes <= TOLD_BYTES_MAX:
+        if put.made:  # all are to have it
             self.safety.tell(key)
         elif not all(store in asked for store in partners):
-            return others + self.pulls.begin(Received(peer, put), {store: [key] for store in partners}, now)
+            return others + self.pulls.poll(Received(peer, put), key, partners, now)
         return effects
 
     def _name_version(self, key: str, effects: Effects) -> None:

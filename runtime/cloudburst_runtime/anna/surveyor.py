@@ -6,7 +6,7 @@ what is here.
 The store that is asked asks the others (`pulls`), and makes one answer of theirs and its own. What a store
 that is away may have alone is waited for (`absent`), and so is the heir of one that has died.
 
-A deletion is acknowledged once two stores have it. Where a third may have the key, or one that is handing
+A deletion is acknowledged once most owners have it. Where another may have the key, or one that is handing
 it over or has not dropped it since, all are asked a second time: which of the keys that were listed they know
 to be deleted (`listings`).
 """
