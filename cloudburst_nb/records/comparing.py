@@ -281,7 +281,7 @@ def _step(then: Record, now: Record, old: Pair, new: Pair, tolerance: Tolerance)
 
 
 def _arguments(then: Record, now: Record, old: Pair, new: Pair, tolerance: Tolerance) -> Iterator[str]:
-    """Both go by the names of now: that a parameter was renamed makes no argument another."""
+    """Both go by the names of now: what is given by position is no other for a new name."""
     if digests_of(*old) == digests_of(*new):
         return
     parameters = parameters_of(now, *new)

@@ -45,12 +45,13 @@ def kept_value(record: Record, kept: Kept) -> Given:
     return Given(kept.digest, content)
 
 
-def digests_of(call: Called, step: KeptStep) -> list[str]:
-    """Of all that a step was given: where two have the same, nothing has to be decoded."""
+def digests_of(call: Called, step: KeptStep) -> list[object]:
+    """Of all that a step was given, and their slots: where two have the same, nothing has to be decoded."""
     args, results = args_of(call, step.node), results_of(call)
     given = [] if args is None else [args.value, *(value for _, value in args.inline)]
     given += [each.value for each in step.refs if each is not None]
-    return [kept.digest for kept in (*given, *map(results.get, step.inputs)) if kept is not None]
+    slots = [] if args is None else [slot for slot, _ in (*args.inline, *args.refs)]
+    return [slots, *(kept and kept.digest for kept in (*given, *map(results.get, step.inputs)))]
 
 
 def parameters_of(record: Record, call: Called, step: KeptStep) -> list[str]:

@@ -86,3 +86,8 @@ def test_what_a_future_gave_is_told_by_its_parameter(tmp_path: Path) -> None:
 def test_commas_in_an_annotation_do_not_rename_the_argument_that_cannot_be_sent() -> None:
     with pytest.raises(SerializationError, match="argument 'key' of 'fit' cannot be sent"):
         cb.function(fit)(1, (each for each in ()))
+
+
+def test_it_counts_which_parameter_a_reference_is_for(told: Told) -> None:
+    swapped = told(lambda f: f(stored(1), None), lambda f: f(None, stored(1)))
+    assert swapped == ("data: 1 → None", "key: None → 1")
