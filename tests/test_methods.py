@@ -131,3 +131,23 @@ def test_two_of_one_value_share_their_tables(tmp_path: Path) -> None:
     add, count = pickle.loads(sent)
     assert (add(), count(), log["LINES"]) == (None, 1, [])
     assert told([sent], "both := read(0), both[0](), both[1]()", tmp_path) == 1
+
+
+def test_those_of_one_function_have_it_once(notebook: dict[str, Any]) -> None:
+    model = notebook["Model"]()
+    one, other = pickle.loads(usual([model.inherited, model.inherited]))
+    assert one == other
+    exec(f"class Long:\n def text(self): return {'a' * 20_000!r}", notebook)
+    methods = [notebook["Long"]().text for _ in range(100)]
+    usual(methods)
+    assert encode(methods).nbytes < 60_000
+
+
+def test_one_of_a_subclass_that_was_made_elsewhere_has_not_the_variables_of_here(
+    notebook: dict[str, Any], tmp_path: Path
+) -> None:
+    made = "a := type('Local', (read(0),), {'__module__': '__main__'})()"
+    encoded = "[__import__('cloudburst_runtime.values').values.encode(a.inherited).data for _ in 'abcd'][-1]"
+    back = told([usual(notebook["Model"])], f"{made}, {encoded}", tmp_path)
+    notebook["RATE"] = 10
+    assert pickle.loads(back)() == 6

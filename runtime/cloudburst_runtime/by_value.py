@@ -61,7 +61,7 @@ STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
 _MAKERS = frozenset(
     (definitions.defined, bytecode.code, members.member, _make_function, _function_setstate, subimport)
-) | {inplace.identity, inplace.new_module, inplace.complete, definitions.family, methods.bound}
+) | {inplace.identity, inplace.new_module, inplace.complete, definitions.family, methods.function_in}
 """Most pickles of code refer to these. They go by name, which need not be found out each time."""
 _state_of = types.FunctionType(
     _function_getstate.__code__, _function_getstate.__globals__ | {"_find_imported_submodules": lambda *_: []}
@@ -361,6 +361,8 @@ class ValuePickler(SlicingPickler):
         self.named: dict[int, object] = {}
         """By identity, the classes, functions and modules that it has left to `pickle`."""
         self._beside: list[types.FunctionType] = []
+        self._functions: dict[tuple[type, object], methods.Named | None] = {}
+        """Of the methods that it has met."""
 
     @property
     def has_code(self) -> bool:
@@ -420,8 +422,8 @@ class ValuePickler(SlicingPickler):
             return NotImplemented
         if self.defines and not (obj in self._own or travels_by_name(obj)):
             is_apart = isinstance(obj, type) and not self._modules  # else its methods share their imports
-            if is_apart and (reduced := self._as_defined(obj)):
-                return reduced
+            if is_apart and (known := self._definition_of(obj)):
+                return known.reduced(obj)
             if kind is types.FunctionType and self._may_go_beside(obj):
                 self._beside.append(obj)
             else:
@@ -435,21 +437,22 @@ class ValuePickler(SlicingPickler):
         self.kinds.add(types.MethodType)
         if self._own or self._modules or not self.defines or (cls := methods.class_of(method)) is None:
             return NotImplemented
-        if self._as_defined(cls):
-            known = next(each for each in self._defined if cls in each.classes)
-            return methods.reduced(method, cls, known, _dumps_alone) or NotImplemented
-        self._meet_code(cls)  # as it would soon; to ask for its definition again would count as another try
-        return NotImplemented
+        if (known := self._definition_of(cls)) is None:
+            self._meet_code(cls)  # as it would soon; to ask for it again would count as another try
+            return NotImplemented
+        if (place := (cls, method.__func__)) not in self._functions:
+            self._functions[place] = methods.named(method.__func__, cls, known, _dumps_alone)
+        function = self._functions[place]
+        return NotImplemented if function is None else (types.MethodType, (function, method.__self__))
 
     def _may_go_beside(self, function: types.FunctionType) -> bool:
         is_theirs = self._own or any(each.makeup.reaches(function) for each in self._defined)
         return not is_theirs and len(self._beside) < BESIDE_MAX and stands_alone(function)
 
-    def _as_defined(self, cls: type) -> Any:
-        """None if it has no definition."""
+    def _definition_of(self, cls: type) -> definitions.Definition | None:
         for each in self._defined:
             if cls in each.classes:
-                return each.reduced(cls)
+                return each
         if (known := definitions.definition(cls, self.dumps, self._checked.get(cls))) is None:
             return None
         if any(map(known.makeup.reaches, self._beside)):
@@ -459,7 +462,7 @@ class ValuePickler(SlicingPickler):
         self._defined.append(known)
         if definitions.are_too_long(self._defined):
             raise Unsteady
-        return known.reduced(cls)
+        return known
 
     def _meet_code(self, code: Any) -> None:
         """A function, class or module goes by value here and now."""

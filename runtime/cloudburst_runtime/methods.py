@@ -2,7 +2,7 @@
 
 Law: a method arrives with what it had captured when it was sent. Where its class was defined, that
 stays as it is, so the function goes along in a pickle of its own, which is read only there. Pickles refer to
-`bound`, so it stays where it is.
+`function_in`, so it stays where it is.
 
 cloudpickle has the function in the value's pickle. A class cannot go as its definition beside a function that
 it has, so each such value would have the whole class pickled, and unpickled.
@@ -14,7 +14,7 @@ import pickle
 import weakref
 from collections.abc import Callable
 from types import FunctionType, MethodType
-from typing import Any
+from typing import Any, NamedTuple
 
 from . import inplace
 from .definitions import Definition, as_argument
@@ -38,30 +38,42 @@ def class_of(method: MethodType) -> type | None:
     cls: Any = owner if issubclass(type(owner), type) else type(owner)
     if type(function) is not FunctionType or travels_by_name(cls) or travels_by_name(function):
         return None
-    return cls if _found(cls, function.__name__) is function else None
+    return cls if _found(cls, function.__name__)[1] is function else None
 
 
-def _found(cls: type, name: str) -> Any:
-    """Neither a ``__getattr__`` is asked, nor a descriptor."""
-    found = next((vars(base)[name] for base in cls.__mro__ if name in vars(base)), None)
-    return found.__func__ if type(found) is classmethod else found
+def _found(cls: type, name: str) -> tuple[type, Any]:
+    """The first of its bases that has the name, and what; no ``__getattr__`` or descriptor is asked."""
+    base = next((each for each in cls.__mro__ if name in vars(each)), cls)
+    found = vars(base).get(name)
+    return base, found.__func__ if type(found) is classmethod else found
 
 
-def reduced(method: Any, cls: type, known: Definition, dumps: Callable[[object], bytes]) -> Any:
-    """How a pickle has a method beside the definition of its class; None if it cannot go so.
+class Named(NamedTuple):
+    """In a pickle it stands for the function of methods, once for all; ``alone``: that function's pickle."""
+
+    cls: type
+    name: str
+    alone: bytes
+
+    def __reduce__(self) -> Any:
+        return function_in, (self.cls, self.name, as_argument(self.alone))
+
+
+def named(function: Any, cls: type, known: Definition, dumps: Callable[[object], bytes]) -> Named | None:
+    """What stands for a function beside the definition of its class; None if it cannot go so.
 
     ``dumps`` pickles a function, and all its code by value.
     """
-    function = method.__func__
     if known.makeup.is_family or not known.makeup.reaches(function):  # two methods would not share a table
         return None
     kept = _pickles.get(function)
     if kept is None or kept[0] != known.data:
         kept = _pickles[function] = known.data, dumps(function)
-    return bound, (cls, function.__name__, method.__self__, as_argument(kept[1]))
+    return Named(cls, function.__name__, kept[1])
 
 
-def bound(cls: type, name: str, owner: object, alone: bytes | memoryview) -> MethodType:
-    """The method of a class that has just arrived, for an object; ``alone``: the pickle of its function."""
-    found = None if inplace.is_defined_here(cls) else _found(cls, name)
-    return MethodType(found if type(found) is FunctionType else pickle.loads(alone), owner)
+def function_in(cls: type, name: str, alone: bytes | memoryview) -> Any:
+    """A function of a class that has just arrived, as it was sent."""
+    base, found = _found(cls, name)
+    is_as_sent = type(found) is FunctionType and not any(map(inplace.is_defined_here, (cls, base)))
+    return found if is_as_sent else pickle.loads(alone)
