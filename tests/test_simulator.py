@@ -39,7 +39,7 @@ SHOWN_BY = {
     "client-overlooks-along": 96,
     "client-reads-the-old": 7,
     "client-snatches": 1,
-    "deletion-depends-on-nothing": 293,
+    "deletion-depends-on-nothing": 684,
     "executor-begins-behind": 1,
     "executor-misfills": 1,
     "executor-obeys-behind": 3,
