@@ -67,14 +67,14 @@ def given_to(record: Record, call: Called, step: KeptStep, parameters: list[str]
     for slot, value in ({} if args is None else _by_slot(record, args, step)).items():
         name = slot if isinstance(slot, str) else names.get(slot, f"(argument {slot + 1})")
         found[_free(found, name)] = value
-    for source in step.inputs:
+    for place, source in enumerate(step.inputs, 1):  # a tuple is several arguments: so by no parameter
         if (kept := results.get(source)) is not None:
-            found[_free(found, f"(what {call.nodes[source][0]} gave)")] = kept_value(record, kept)
+            found[f"(input {place})"] = kept_value(record, kept)
     return found
 
 
 def _free(taken: dict[str, Given], name: str) -> str:
-    """A function may be in a DAG twice, and a keyword be called as a parameter that is only positional."""
+    """A keyword may be called as a parameter that is only positional."""
     while name in taken:
         name += "'"
     return name

@@ -91,3 +91,15 @@ def test_commas_in_an_annotation_do_not_rename_the_argument_that_cannot_be_sent(
 def test_it_counts_which_parameter_a_reference_is_for(told: Told) -> None:
     swapped = told(lambda f: f(stored(1), None), lambda f: f(None, stored(1)))
     assert swapped == ("data: 1 → None", "key: None → 1")
+
+
+def test_it_counts_in_which_order_predecessors_give_their_results(tmp_path: Path) -> None:
+    with cb.record(tmp_path / "r"):
+        sources = [cb.function(lambda: 1, name="one"), cb.function(lambda: 2, name="two")]
+        cb.dag("both", sources >> cb.function(fit))().get(PATIENCE)
+    then, now = read(tmp_path / "r"), read(tmp_path / "r")
+    [last] = [step for step in now.calls[0].steps if step.inputs]
+    last.inputs.reverse()
+    found = first_divergence(then, now)
+    assert found is not None
+    assert found.details == ("(input 1): 1 → 2", "(input 2): 2 → 1")
