@@ -177,7 +177,8 @@ class Pulls:
         return self.take(reply.req), asked.waiting.replies
 
     def _end(self, waiting: _Waiting) -> Received:
-        for req in waiting.asked.values():  # of a poll some are left
+        """Nothing is asked for it any more: of a poll, or what is forgotten, some have not answered."""
+        for req in waiting.asked.values():
             self._asked.take(req)
         event = waiting.event
         del self._waiting[event.peer, event.message.req]  # type: ignore[union-attr]
@@ -187,9 +188,8 @@ class Pulls:
 
     def forget(self, peer: PeerName, req: int) -> None:
         """Nobody waits for the answer to this request any more."""
-        waiting = self._waiting.pop((peer, req), None)
-        if waiting is not None:
-            self._asked.drop(lambda asked: asked.waiting is waiting)
+        if (waiting := self._waiting.get((peer, req))) is not None:
+            self._end(waiting)
 
     def lose(self, peer: PeerName) -> None:
         """A peer is gone: its requests wait for nothing."""

@@ -357,8 +357,10 @@ class StoreCore(Surveyor):
     def _confirmed(self, peer: PeerName, put: Put, effects: Effects, asked: Stores, now: Millis) -> Effects:
         """A put has changed nothing, but two other owners may have acknowledged a deletion of its key."""
         key, partners = put.key, self._partners(put.key)
+        if len(partners) < 2:
+            return effects
         others = [each for each in effects if not (type(each) is Send and is_merged(put, each.message))]
-        if len(partners) < 2 or len(others) == len(effects):
+        if len(others) == len(effects):  # it is refused, is to be put again, or waits for its value
             return effects
         if put.made:  # all are to have it
             self.safety.tell(key)
