@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copyreg
 import enum
+import logging
 import math
 import random
 import signal
@@ -296,6 +297,14 @@ def test_what_only_has_the_name_of_such_a_module_in_it_is_encoded_once(
         assert decode(encode(harmless))[name if type(harmless) is dict else 0]
     for telling in ({name: beside.Row()}, [{beside.Row: 1}, np.arange(2000)], OrderedDict(a=beside.triple)):
         assert encode(telling) is telling
+
+
+def test_nor_one_with_an_object_of_a_kind_that_might_be_named_there(
+    beside: types.ModuleType, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("cloudburst_runtime.values.encode_by_value", pytest.fail)
+    value = {beside.__name__: [1j, logging.getLogger("another")]}
+    assert decode(encode(value)) == value
 
 
 def test_nor_is_a_long_one_encoded_twice_or_read_on_trial(
