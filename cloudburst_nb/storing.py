@@ -254,8 +254,8 @@ class Keys(Connection):
         """Delete a key; nothing happens if there is none.
 
         With a ``state_dir`` it waits for the disk, whatever the ``durability``. Another's put that has yet to
-        return may take effect afterwards: rarely even if its value was read before. So a deletion may, with
-        several stores, take effect once more before it returns.
+        return may take effect afterwards: rarely even if its value was read before. With several stores a
+        deletion, too, may take effect once more before it returns.
 
         Parameters
         ----------

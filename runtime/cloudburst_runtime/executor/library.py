@@ -188,7 +188,7 @@ class UserLibrary:
         """Delete a key. A write that was made without knowing of the deletion does not revive it.
 
         A put that has yet to return may take effect afterwards, though: rarely even if it was read before.
-        So a deletion may, with several stores, take effect once more before it returns.
+        With several stores a deletion, too, may take effect once more before it returns.
         """
         self._do("delete", (check_name(key, "key"),))
 
