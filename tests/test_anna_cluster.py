@@ -80,7 +80,7 @@ def test_seeds(block: int) -> None:
 
 def test_the_seeds_reach_what_they_are_for() -> None:
     """Changes of the ring, deaths among them; pulls, acknowledgements kept back, parts that differ."""
-    seen = sum(map(seen_in, range(48)), Counter[str]())
+    seen = sum(map(seen_in, range(48, 96)), Counter[str]())
     wanted = [
         "Gossip",
         "Pull",
@@ -137,7 +137,7 @@ class ServesUnready(StoreCore):
     """Serves a part that it has not compared yet."""
 
     class Hasty(Reconciler):
-        def unready(self, key: str) -> list[str]:
+        def unready(self, key: str, writes: bool = False) -> list[str]:
             return []
 
     def __init__(self, config: Config, replica: ReplicaCore) -> None:

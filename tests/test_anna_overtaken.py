@@ -6,8 +6,9 @@ from itertools import count
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
-from cloudburst_runtime.anna import transactions
+from cloudburst_runtime.anna import outbox, transactions
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Answer
 from cloudburst_runtime.anna.replica import ReplicaCore
@@ -27,15 +28,17 @@ SMALL, LARGE = {"x"}, {"x", *map(str, range(5000))}
 
 
 class Net:
-    """Stores that all own `KEY`, and their clients; nothing passes the links that are ``slow``."""
+    """Stores that all own `KEY`, and their clients; nothing passes the links that are ``slow``.
 
-    def __init__(self, copies: int) -> None:
-        self.stores = [NODE, *(f"s{number}" for number in range(2, copies + 1))]
-        self.ring = Ring(1, Members(self.stores), copies, live=self.stores, born=copies)
-        self.cores: dict[str, Any] = {
-            name: StoreCore(Config(), ReplicaCore(Config(), name)) for name in self.stores
-        }
-        self.wire = [(NODE, name, pack(self.ring)) for name in self.stores]
+    So many ``others`` run besides, and own nothing.
+    """
+
+    def __init__(self, copies: int, others: int = 0) -> None:
+        live = [NODE, *(f"s{number}" for number in range(2, copies + others + 1))]
+        self.stores = live[:copies]
+        self.ring = Ring(1, Members(self.stores), copies, live=live, born=len(live))
+        self.cores: dict[str, Any] = {name: StoreCore(Config(), ReplicaCore(Config(), name)) for name in live}
+        self.wire = [(NODE, name, pack(self.ring)) for name in live]
         self.slow: set[tuple[str, str]] = set()
         self.answers: dict[int, Any] = {}
         self.now, self.ops, self.bytes_passed = 1.0, count(1), 0
@@ -50,6 +53,23 @@ class Net:
                 self.cores[name] = cache
                 return name
         raise AssertionError
+
+    def move(self, stores: list[str], *told: str) -> None:
+        """These are the owners from now on; only those that are ``told`` know, until `tell_ring`."""
+        self.ring = replace(self.ring, epoch=2, current=Members(stores), former=[self.ring.current])
+        self.stores = stores
+        self.tell_ring(*told)
+
+    def tell_ring(self, *stores: str) -> None:
+        for name in stores or self.ring.live:
+            self._perform(name, self.cores[name].handle(Received(NODE, self.ring), self.now))
+        self.run()
+
+    def wake(self, client: str) -> None:
+        """A moment passes, far less than it takes until a request is sent again for want of an answer."""
+        self.now += 2 * outbox.SOON_MS
+        self._perform(client, self.cores[client].handle(Timer(outbox.TIMER), self.now))
+        self.run()
 
     def heal(self) -> None:
         self.slow.clear()
@@ -223,3 +243,122 @@ def test_a_put_that_another_owners_deletion_has_overtaken_is_still_made_again():
     net.slow = {("s2", NODE)}
     deletion, put = net.delete(net.client("s2")), net.put(net.client(NODE), 5, "counter")
     assert net.in_the_end(deletion, put) == 5
+
+
+def test_a_deletion_that_has_missed_a_value_is_made_again_though_the_first_answer_is_lost():
+    net = Net(3)
+    ahead, behind = net.client(NODE), net.client("s3")
+    net.cores[ahead]._clock.observe(1_000_000)
+    net.slow = {(NODE, "s3"), ("s2", "s3")}
+    net.delete(ahead)
+    net.put(ahead, "old")
+    deletion = net.delete(behind)
+    net.slow = {("s3", behind)}
+    net.run()
+    net.wire.clear()
+    net.now += Config().resend_ms
+    net.wake(behind)
+    assert net.in_the_end(deletion) is None
+
+
+# ---------------------------------------------------------------- while the key changes hands
+
+MOVED = [NODE, "s2", "s4"]
+UNTOLD = {(teller, hearer) for teller in ("s2", "s3") for hearer in (NODE, "s4")}
+"""The two that stay or come hear nothing of the two that stay or go."""
+
+
+def test_a_put_by_the_new_ring_follows_a_deletion_by_the_old():
+    net = Net(3, others=1)
+    deleter, writer = net.client("s3"), net.client(NODE)
+    net.slow = set(UNTOLD)
+    assert net.delete(deleter) in net.answers
+    net.move(MOVED)
+    assert net.in_the_end(net.put(writer, "new")) == "new"
+
+
+def test_so_does_one_that_waited_when_the_ring_came():
+    net = Net(3, others=1)
+    deleter, writer = net.client("s3"), net.client(NODE)
+    net.slow = set(UNTOLD)
+    assert net.delete(deleter) in net.answers
+    put = net.put(writer, "new")
+    net.move(MOVED)
+    net.wake(writer)
+    assert net.in_the_end(put) == "new"
+
+
+@pytest.mark.parametrize("is_waiting", [False, True])
+def test_a_deletion_by_the_new_ring_ends_a_put_by_the_old(is_waiting):
+    net = Net(3, others=1)
+    ahead, behind = net.client("s3"), net.client(NODE)
+    net.cores[ahead]._clock.observe(1_000_000)
+    net.slow = set(UNTOLD)
+    net.delete(ahead)
+    assert net.put(ahead, "old") in net.answers
+    deletions = [net.delete(behind)] if is_waiting else []
+    net.move(MOVED)
+    assert net.in_the_end(*(deletions or [net.delete(behind)])) is None
+
+
+@pytest.mark.parametrize("after", [["s2"], ["s3", "s4"], ["s2", "s4", "s5"]])
+def test_no_deletion_is_acknowledged_while_an_owner_may_take_a_put_by_the_old_ring(after):
+    net = Net(len(after), others=2)
+    writer = net.client(NODE)
+    net.move(after, *after)
+    deletion = net.delete(net.client(after[0]))
+    assert deletion not in net.answers
+    net.tell_ring()
+    assert deletion in net.answers
+    assert net.in_the_end(net.put(writer, "new")) == "new"
+
+
+def test_who_has_left_acknowledges_no_put_when_the_ring_is_settled():
+    """It would not merge what the owners answer, and so not know of their deletion."""
+    net = Net(2, others=2)
+    deleter, writer = net.client("s2"), net.client(NODE)
+    net.slow = {("s2", NODE), ("s3", NODE), ("s4", NODE)}
+    deletion = net.delete(deleter)
+    net.move(["s3", "s4"], "s2", "s3", "s4")
+    assert deletion in net.answers
+    put = net.put(writer, "new")
+    net.tell_ring(NODE)
+    net.ring = replace(net.ring, epoch=3, former=[])
+    net.tell_ring(NODE)
+    net.heal()
+    net.tell_ring()
+    assert net.in_the_end(put) == "new"
+
+
+def test_an_owner_that_stays_answers_reads_while_it_compares():
+    net = Net(3, others=1)
+    net.put(net.client(NODE), "old")
+    net.slow = set(UNTOLD)
+    net.move(MOVED)
+    assert net.get(NODE) == "old"
+
+
+def test_one_of_two_owners_takes_writes_while_it_compares():
+    net = Net(2, others=2)
+    writer = net.client(NODE)
+    net.slow = {("s2", NODE)}
+    net.move([NODE, "s3"])
+    assert net.put(writer, "new") in net.answers
+    assert net.delete(writer) in net.answers
+
+
+def test_a_cache_that_has_missed_an_update_shows_no_value_whose_deletion_is_forgotten():
+    config = Config(tombstones_max=0)
+    net = Net(1)
+    writer, reader = net.client(NODE), CacheCore(config, "e1", HybridClock(0), True, count(1).__next__)
+    net.cores |= {NODE: StoreCore(config, ReplicaCore(config, NODE)), "e1": reader}
+    net.put(writer, "old")
+    assert net.answers[net.do("e1", "read", [KEY], {})][0].lattice is not None
+    net.slow = {(NODE, "e1")}
+    net.delete(writer)
+    net.wire.clear()
+    replica = net.cores[NODE].replica
+    net.ring.forgotten = replica.records.deletions.forgotten
+    net.tell_ring()
+    net.heal()
+    assert net.answers[net.do("e1", "read", [KEY], {NODE: replica.seq})][0].lattice is None

@@ -39,7 +39,7 @@ SHOWN_BY = {
     "client-overlooks-along": 96,
     "client-reads-the-old": 7,
     "client-snatches": 1,
-    "deletion-depends-on-nothing": 684,
+    "deletion-depends-on-nothing": 515,
     "executor-begins-behind": 1,
     "executor-misfills": 1,
     "executor-obeys-behind": 3,
@@ -51,9 +51,11 @@ SHOWN_BY = {
     "snapshot-reverted": 20932,
     "standstill-of-one": 8,
     "store-acknowledges-alone": 2,
-    "store-adds-early": 90,
+    "store-adds-early": 259,
+    "store-hides-a-deletion": 8,
     "store-lists-the-deleted": 14,
     "store-reads-behind": 34,
+    "store-trusts-one-ring": 20,
     "store-waits-for-nobody": 8,
     "types-drop-one": 9,
 }
@@ -149,6 +151,8 @@ LEVEL_REGRESSIONS = (
     ("lww/piles/ambush", 26),  # a function found a key, and missed it at another store after the next ring
     ("sk/piles/ambush", 27),  # a set was shown with an addition, and without an earlier one of its session
     ("dsc/piles/ambush", 62),  # the same, as gossip had overtaken that of another store
+    ("lww/contested/moving", 20),  # a put by a new ring was lost to a deletion by the old
+    ("lww/contested/moving", 117),  # a deletion missed a value while its key changed hands
 )
 
 

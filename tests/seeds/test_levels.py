@@ -8,11 +8,13 @@ from cloudburst_runtime.levels import CAUSAL, LEVELS
 from cloudburst_runtime.sim import faults
 from cloudburst_runtime.sim.run import (
     BLOCKS,
+    CONTESTED,
     DELETING,
     GIVEN,
     LETTERS,
     MIXED,
     PILED,
+    WITH_CONTESTED,
     WITH_DELETING,
     WITH_GIVEN,
     WITH_MIXED,
@@ -93,6 +95,12 @@ def test_who_is_told_of_a_write_by_a_direct_message_finds_it(level):
 def test_what_was_deleted_stays_so_across_restarts(level):
     for seed, more in enumerate(WITH_DELETING):
         check(seed, level + DELETING + more)
+
+
+@pytest.mark.parametrize("level", ["lww", "dsc"])
+def test_a_deletion_ends_what_was_put_before_it_and_nothing_later(level):
+    for seed, more in enumerate(WITH_CONTESTED):
+        check(seed, level + CONTESTED + more)
 
 
 @pytest.mark.parametrize("level", LEVELS)

@@ -341,6 +341,8 @@ class CacheCore:
         effects = self._subscription.account(
             fresh, reply, now, reply.known, request.confirmed and request.epoch == fresh.epoch
         )
+        if request.message.heads:
+            effects += self._subscription.give_up(self._unknown(request.message, reply))
         watched = self._subscription.end_read(request.message) if request.message.watch else ()
         to_hold = watched if latest and reply.epoch == fresh.epoch else ()
         self._take_entries(request, reply.entries, store, to_hold)
@@ -349,6 +351,12 @@ class CacheCore:
                 request.found.clear()
             effects += self._subscription.shrink()
         return effects + self._answer_read(request, now)
+
+    def _unknown(self, get: Get, reply: GetReply) -> list[str]:
+        """The keys whose values were held when a store was asked that knows nothing of them: an update has
+        gone astray, and the deletion that it told of is forgotten."""
+        unknown = {key for key, entry in zip(get.keys, reply.entries, strict=False) if entry is None}
+        return self._with_values([*filter(unknown.__contains__, get.heads)]) if unknown else []
 
     def _take_entries(
         self, request: Reading, entries: list[Entry | None], store: PeerName, to_hold: Container[str]

@@ -92,6 +92,10 @@ class Owners:
         """Who may have something of this key: stores that run, the current owners first, and heirs."""
         return self.sources(key if key in self.apart else partition_of(key))
 
+    def running(self, key: str) -> set[PeerName]:
+        """Those of a key's owners that run."""
+        return self._live.keys() & self.of(key)
+
     def beyond_two(self, keys: list[str]) -> list[str]:
         """Those of some keys that a store may have that is not among those that acknowledge a write."""
         if not self.is_settled or min(self.ring.replication, len(self._live)) > 2:
@@ -161,6 +165,10 @@ class Owners:
             and all(name in _keep(circle, part) for circle in circles)
             and all(owner in self._live for owner in owners)
         )
+
+    def may_miss(self, part: Part) -> bool:
+        """Whether most of its owners may lack a write that most of its former ones have acknowledged."""
+        return max(map(len, self._kept(part))) > 2 and self.is_disputed(part)
 
     def disputed(self) -> list[Part]:
         """All parts that have to be compared."""

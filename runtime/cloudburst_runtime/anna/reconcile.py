@@ -121,11 +121,12 @@ class Reconciler:
         arcs = (arc for arc in range(PARTITIONS) if every or owners.keep(arc)[0] == name)
         return {arc: count for arc in arcs if (count := self._arcs.count(arc))}
 
-    def unready(self, key: str) -> list[PeerName]:
-        """Whom to ask about a key of ours before it is served."""
+    def unready(self, key: str, writes: bool = False) -> list[PeerName]:
+        """Whom to ask about a key of ours before it is read, or before somebody ``writes`` it."""
         stores: list[PeerName] = []
+        owners = self._ring()
         for part in self._parts(key):
-            if not self._ring().has_all(self._name, part):
+            if not owners.has_all(self._name, part) or (writes and owners.may_miss(part)):
                 stores += self._repair.lacks(part)
         return stores
 

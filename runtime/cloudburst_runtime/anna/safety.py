@@ -23,7 +23,18 @@ from cloudburst_runtime.anna.withheld import Kept, Withheld
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.lattices.wrap import shared_bytes
-from cloudburst_runtime.messages import TAKEN, Delete, Failed, Failure, GetReply, Put, PutReply, Update
+from cloudburst_runtime.messages import (
+    TAKEN,
+    Delete,
+    Elsewhere,
+    Failed,
+    Failure,
+    GetReply,
+    Put,
+    PutReply,
+    Ring,
+    Update,
+)
 
 Effects = list[Any]
 
@@ -62,6 +73,21 @@ class Safety:
             self.tell(key, seq)
         return [effect for key in self._withheld.keys for effect in self.release(key)]
 
+    def turn_away(self, is_unsure: Callable[[str], bool], ring: Ring) -> Effects:
+        """The writes that wait for some keys are to be made again, by this ring, unless they are deleted."""
+        effects: Effects = []
+        for key in filter(is_unsure, self._withheld.keys):
+            for kept in self._withheld.take(key):
+                reply = kept.send.message
+                if kept.ended_by or not isinstance(reply, PutReply):
+                    self._withheld.add(kept)
+                elif kept.deletes:  # under its own number it would count as done
+                    reply.outdated = True
+                    effects.append(kept.send)
+                else:
+                    effects.append(Send(kept.send.peer, Elsewhere(reply.req, ring)))
+        return effects
+
     def tell(self, key: str, first: int | None = None) -> None:
         """The other owners are to be told of the key's last change, or of all from the ``first`` on."""
         record = self._replica.records.find(key)
@@ -98,6 +124,11 @@ class Safety:
         """Keep back whatever shows the last change of one of the keys, until that is safe."""
         shows = self._unsafe(keys)
         if not shows:
+            if type(write) is Delete and len(self._partners(write.key)) > 1:  # its first answer may be lost
+                for send in (
+                    each for each in effects if type(each) is Send and is_merged(write, each.message)
+                ):
+                    self._tell_of_deletion(write.key, Kept(send, shows, deletes=True))
             return effects
         out: Effects = []
         for effect in effects:

@@ -18,8 +18,11 @@ changes, to a set or a counter say: else it would show that without an earlier o
 
 *Changes of the ring.* An owner compares each part that has changed hands, or lost an owner, with all of its
 sources, former owners among them (`reconcile`); until then it pulls what it is asked for, unless it was
-an owner all along. When every store has compared everything, the node settles the ring, and who keeps a
-part no longer drops it. What changes while the ring is settled is compared once more some time later.
+an owner all along. Majorities of two rings need not overlap: so of three owners or more each pulls for a
+write, and what waits for its majority when the owners change is made again. For a deletion the sources answer
+only when they have the ring, and take no put by the old one any more. When every store has compared
+everything, the node settles the ring, and who keeps a part no longer drops it. What changes while the ring is
+settled is compared once more some time later.
 
 *A value that cannot be read* is pulled from the other stores before its key is served again, and compared
 with them in any case (`doubts`).
@@ -30,6 +33,7 @@ with them in any case (`doubts`).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Any
 
 from cloudburst_runtime.anna.doubts import hear
@@ -245,12 +249,14 @@ class StoreCore(Surveyor):
             self.reconciler.index()
         elif ring.epoch <= self.owners.epoch:
             return self._report()
-        self.owners = owners = Owners(ring)
+        before, owners = self.owners, Owners(ring)
+        self.owners = owners
         others = [name for name in ring.live if name != self.name]
         self.exchange.epoch = ring.epoch
         self.exchange.meet(others, ring.afar)
         self.reconciler.begin(owners)
-        effects = self.safety.tell_anew()
+        effects = [] if before is None else self.safety.turn_away(partial(self._is_unsure, before), ring)
+        effects += self.safety.tell_anew()
         if owners.is_settled:
             effects += self.reconciler.find_strays()
             self._doubts.retain(lambda key: self._owns(key) or self.exchange.is_wanted(key))
@@ -258,6 +264,15 @@ class StoreCore(Surveyor):
         effects += self._send_away()
         effects += self._again(now)
         return effects + self._flush(now) + self.reconciler.ask(now) + self._report()
+
+    def _is_unsure(self, before: Owners, key: str) -> bool:
+        """Whether the present owners may not tell a write, taken by the ring ``before``, of a deletion."""
+        owners = self._ring()
+        if owners.is_settled and not self._owns(key):  # what they tell of it is not merged
+            return True
+        return max(len(before.of(key)), len(owners.of(key))) > 2 and before.running(key) != owners.running(
+            key
+        )
 
     def _send_away(self) -> Effects:
         """Reads that wait here for keys that others keep now."""
@@ -289,11 +304,13 @@ class StoreCore(Surveyor):
                 return [Send(peer, Elsewhere(message.req, owners.ring))]
         if owners.has_absent and self._is_absent(Received(peer, message), keys, now):
             return []
-        lacking = self._lacking(keys, self._floor_of(message))
-        epoch, attempt = (owners.epoch, message.attempt) if type(message) is Put and message.once else (0, 0)
+        lacking = self._lacking(keys, self._floor_of(message), type(message) is not Get)
+        attempt = message.attempt if type(message) is Put and message.once else 0
         if attempt:
             lacking |= dict.fromkeys(self._holders(keys[0]), keys)
         if lacking:
+            is_fenced = type(message) is Delete or (type(message) is Put and message.once)
+            epoch = owners.epoch if is_fenced else 0
             return self.pulls.begin(Received(peer, message), lacking, now, epoch, attempt)
         return self._serve(peer, message, now)
 
@@ -306,7 +323,7 @@ class StoreCore(Surveyor):
             return message.deps if adds_up(message.lattice) else {}
         return message.floor if type(message) is Get else {}
 
-    def _lacking(self, keys: Iterable[str], floor: Vector) -> dict[PeerName, list[str]]:
+    def _lacking(self, keys: Iterable[str], floor: Vector, writes: bool) -> dict[PeerName, list[str]]:
         """Whom to ask about which of the keys before they may be served."""
         lacking: dict[PeerName, list[str]] = {}
         unseen = [store for store, number in floor.items() if self._is_behind(store, number)]
@@ -316,7 +333,7 @@ class StoreCore(Surveyor):
         for key in keys:
             stores = dict.fromkeys(unseen)
             if handover:
-                stores.update(dict.fromkeys(self.reconciler.unready(key)))
+                stores.update(dict.fromkeys(self.reconciler.unready(key, writes)))
             if key in self._doubts.of:
                 stores.update(dict.fromkeys(self._holders(key)))
             for store in stores:

@@ -76,6 +76,7 @@ def drive(
     keys: Sequence[str] = KEYS,
     judge: Callable[[History], Iterable[str]] = broken,
     preparations: Iterable[Action] = (),
+    actions: int = ACTIONS,
 ) -> list[str]:
     """Run the scenario, at the end of which these keys are read; what is wrong.
 
@@ -91,7 +92,7 @@ def drive(
     for preparation in preparations:
         _act(world, made, preparation, 1)
     crashes.plan(world, list(made))
-    _act(world, made, action, ACTIONS)
+    _act(world, made, action, actions)
     world.run(max(world.now, world.faults.heal_at) + REST_MS)
     world.history.note(world.now, "net", HEALED)
     _act(world, made, action, MORE)

@@ -17,7 +17,7 @@ from typing import NamedTuple
 import msgspec
 
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.ids import HybridClock, Micros, Millis, PeerName
+from cloudburst_runtime.ids import NODE, HybridClock, Micros, Millis, PeerName, is_store
 
 PROFILES = ("calm", "crash", "lossy", "storm", "split")
 SPLIT_SEEDS = (3, 7)
@@ -94,6 +94,8 @@ class Faults(NamedTuple):
     splits
         Partitions. If messages are ``ordered``, as on a stream, what is stopped comes through once they are
         over; otherwise it is lost.
+    lag
+        How likely a store's messages to another are held up until a period ends, and its milliseconds.
     full
         How likely a disk refuses a transaction while it is full: one of these. Where there are some, a store
         takes together what has come while it waited for its disk.
@@ -123,6 +125,7 @@ class Faults(NamedTuple):
     slate_runs: int = 50
     outage: tuple[Millis, Millis] = (0.0, 0.0)
     splits: tuple[Split, ...] = ()
+    lag: tuple[float, Millis] = (0.0, 0.0)
     full: tuple[float, ...] = ()
     heal_at: Millis = HEAL_AT_MS
 
@@ -218,6 +221,14 @@ def copied(seed: int, config: Config) -> Config:
     )
 
 
+def much_copied(seed: int, config: Config) -> Config:
+    """The configuration in which most keys have owners that a write does not wait for."""
+    random = Random(f"{seed}/much copied")
+    copies = random.choice((1, 2, 3, 3, 3, 4))
+    stores = random.randint(max(2, copies), 5)
+    return msgspec.structs.replace(config, stores_min=stores, stores_max=stores, replication=copies)
+
+
 def with_estates(seed: int, config: Config) -> Config:
     """The configuration with one to five stores, each with its file, and two to six executors."""
     random = Random(f"{seed}/estates")
@@ -296,6 +307,14 @@ def moving(seed: int, faults: Faults) -> Faults:
     return faults._replace(store_crashes=(), store_changes=times)
 
 
+def lagging(seed: int, faults: Faults) -> Faults:
+    """The plan in which some stores hear late of changes, and of rings, while the others go on."""
+    random = Random(f"{seed}/lagging")
+    times = tuple(sorted(random.uniform(150.0, 11_000.0) for _ in range(24)))
+    lag = (random.choice((0.1, 0.2)), random.choice((150.0, 400.0)))
+    return faults._replace(store_changes=times, lag=lag)
+
+
 def with_or_without_riding(seed: int, config: Config) -> Config:
     """In every other configuration the arguments of later steps are taken for too large to ride along."""
     return (
@@ -351,6 +370,7 @@ class Network:
         self._random = random
         self._latest: dict[tuple[PeerName, PeerName], Millis] = {}
         self._base: dict[tuple[PeerName, PeerName], Millis] = {}
+        self._lags: dict[tuple[PeerName, PeerName, Millis], bool] = {}
 
     def arrivals(self, sender: PeerName, receiver: PeerName, now: Millis, sure: bool = False) -> list[Millis]:
         """The times at which a message sent now arrives. ``sure``: exactly once (a Hello)."""
@@ -367,6 +387,8 @@ class Network:
         self._met["parted"] += leaves > now
         if leaves > now and not faults.ordered:
             return []
+        if faults.lag[0] and not sure and now < faults.heal_at:
+            leaves = self._lagged(sender, receiver, leaves)
         return [self._note(sender, receiver, leaves + self._delay(sender, receiver)) for _ in range(count)]
 
     def _leaves(self, sender: PeerName, receiver: PeerName, now: Millis) -> Millis:
@@ -375,6 +397,14 @@ class Network:
             if split.parts(sender, receiver, now):
                 now = split.end
         return now
+
+    def _lagged(self, sender: PeerName, receiver: PeerName, now: Millis) -> Millis:
+        chance, period = self._faults.lag
+        link = (sender, receiver, now - now % period + period)
+        if link not in self._lags:
+            of_stores = all(name == NODE or is_store(name) for name in (sender, receiver))
+            self._lags[link] = of_stores and self._random.random() < chance
+        return link[2] if self._lags[link] else now
 
     def _is_out(self, sender: PeerName, receiver: PeerName, now: Millis) -> bool:
         start, end = self._faults.outage

@@ -15,6 +15,7 @@ from cloudburst_runtime.levels import CAUSAL, LEVELS
 from cloudburst_runtime.sim import (
     calls,
     chains,
+    contested,
     executions,
     faults,
     filling,
@@ -184,6 +185,13 @@ LETTERS = "/letters"
 DELETING = "/deleting"
 """After a level: keys are put and deleted in turn, across restarts."""
 
+CONTESTED = "/contested"
+"""After a level: keys are put and deleted by all at once."""
+
+MOVING = "/moving"
+"""After that: up to four stores keep each key, they join and leave often, and some hear of that late."""
+WITH_CONTESTED = ("", STORES, AMBUSH, MOVING)
+
 _RESTARTING = {
     RESTARTS: (False, 0),
     ESTATES: (True, 0),
@@ -271,6 +279,11 @@ SCENARIOS |= {
     for level in ("lww", "dsc")
     for name, how in _RESTARTING.items()
 }
+SCENARIOS |= {
+    level + CONTESTED + more: partial(contested.drive, level)
+    for level in ("lww", "dsc")
+    for more in WITH_CONTESTED
+}
 SCENARIOS |= {name + FIRST: SCENARIOS[name] for name in (MANY, WEBS, LOADS, RELIEF, "dsc" + VOLLEYS)}
 SCENARIOS |= {name + AHEAD: SCENARIOS[name] for name in (SCATTERED, "atomic" + VOLLEYS)}
 
@@ -325,17 +338,21 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         plan = faults.falling_behind(seed, plan)
     if scenario.startswith((VERSIONS, LISTING)):
         plan = faults.moving(seed, plan)
+    if scenario.endswith(MOVING):
+        plan = faults.lagging(seed, plan)
     if scenario.startswith(FILLING) or scenario.endswith(FULL):
         plan = faults.filling(plan)
     config = faults.config(seed, plan)
     if scenario.startswith(FILLING):
         config = faults.with_little_room(seed, config)
-    if scenario.endswith((STORES, AMBUSH, VERSIONS, LISTING, TIGHT)):
+    if scenario.endswith((STORES, AMBUSH, VERSIONS, LISTING, TIGHT, MOVING)):
         config = faults.with_stores(seed, config)
     if scenario.endswith(TIGHT):
         config = faults.with_little_memory(seed, config)
     if scenario.endswith(AMBUSH):
         config = faults.copied(seed, config)
+    if scenario.endswith(MOVING):
+        config = faults.much_copied(seed, config)
     if scenario.endswith((ESTATES, FULL)):
         config = faults.with_estates(seed, config)
     if ABROAD in scenario:

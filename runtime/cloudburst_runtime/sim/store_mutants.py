@@ -173,6 +173,21 @@ class _Trusting(StoreCore):
         self.safety.guard = lambda keys, effects, write=None: effects  # type: ignore[method-assign]
 
 
+class _Reticent(StoreCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self.safety._tell_of_deletion = lambda key, kept: None  # type: ignore[method-assign]
+
+
+class _Confident(StoreCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self.safety.turn_away = lambda is_unsure, ring: []  # type: ignore[method-assign]
+
+    def _lacking(self, keys: Iterable[str], floor: Vector, writes: bool) -> dict[PeerName, list[str]]:
+        return super()._lacking(keys, floor, False)
+
+
 class _Omitting(StoreCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
@@ -305,6 +320,16 @@ STORE_MUTANTS: dict[str, Mutant] = {
     ),
     "store-acknowledges-alone": Mutant(
         "a store acknowledges before another one has it", store=_Trusting, scenario="lww/ambush"
+    ),
+    "store-hides-a-deletion": Mutant(
+        "a put is acknowledged that a deletion has overtaken",
+        store=_Reticent,
+        scenario="lww/contested/ambush",
+    ),
+    "store-trusts-one-ring": Mutant(
+        "most of a key's new owners count for most of its old",
+        store=_Confident,
+        scenario="lww/contested/moving",
     ),
     "store-omits-a-key": Mutant(
         "a store does not send all that another one lacks", store=_Omitting, scenario="lww/stores"

@@ -151,11 +151,24 @@ class Record:
     def of(cls, history: History) -> Record:
         """The judged accesses of a history."""
         everything = history.everything()
-        calls = {each.act.call: each for each in everything if each.act.kind == "call" and each.act.call}
-        excluded = set(_unfit(everything))
+        calls, excluded = _calls(everything), set(_unfit(everything))
         deleted = {each.act.name: each.begin for each in everything if each.act.kind == "delete"}
         made = (_access(each, calls, deleted) for each in everything if each.act.name not in excluded)
         return cls(tuple(_raced(filter(None, made), history)))
+
+    @classmethod
+    def with_deletions(cls, history: History) -> Record:
+        """The accesses of all keys: each deletion writes a value that begins with `GONE`, and is not read."""
+        everything = history.everything()
+        for each in everything:
+            if each.act.kind == "delete":
+                each.act = each.act._replace(value=f"{GONE} {each.begin}")
+        calls = _calls(everything)
+        return cls(tuple(filter(None, (_access(each, calls, {}) for each in everything))))
+
+
+def _calls(everything: Iterable[Operation]) -> dict[str, Operation]:
+    return {each.act.call: each for each in everything if each.act.kind == "call" and each.act.call}
 
 
 def _raced(accesses: Iterable[Access], history: History) -> Iterator[Access]:
