@@ -44,7 +44,7 @@ SHOWN_BY = {
     "executor-misfills": 1,
     "executor-obeys-behind": 3,
     "executor-obeys-first": 154,
-    "executor-yields": 936,
+    "executor-yields": 414,
     "gossip-on-any-base": 16,
     "repair-skips-a-part": 21,
     "scheduler-rushes": 114,

@@ -60,10 +60,11 @@ from cloudburst_runtime.client.recovery import LOST_TIMER, WIDEN_TIMER, Recovery
 from cloudburst_runtime.client.relief import Relief
 from cloudburst_runtime.client.requests import Requests
 from cloudburst_runtime.client.starts import make_one_task
+from cloudburst_runtime.client.streaks import Streak
 from cloudburst_runtime.client.windows import Windows
 from cloudburst_runtime.columns import results_of
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer, Told, Unreached
+from cloudburst_runtime.effects import PeerLost, Received, Send, SetTimer, Timer, Told, Unreached
 from cloudburst_runtime.ids import NODE, CallId, HybridClock, Millis, PeerName, is_store
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
@@ -71,6 +72,7 @@ from cloudburst_runtime.messages import (
     AskCallsEnded,
     AskPlansDone,
     Astray,
+    Cancel,
     ConvoyMoved,
     Crowded,
     ExecutorLost,
@@ -168,6 +170,7 @@ class ClientCore:
         self._keys_asked = self.keyed.asked
         self.lookups = lookups.Lookups(config.unsure_max, self.calls, self.requests, self._place)
         self._deadlines = deadlines.Deadlines(self.calls)
+        self._streak = Streak()
         self._tick_armed = False
         self.permit = Permit(lambda until: self.dispatcher.keep_at(self.leases.within, until))
         self._placing = Placing(
@@ -575,6 +578,14 @@ class ClientCore:
         return self._after(self._end(call, result, now), result, now)
 
     def _on_cancel(self, number: int, now: Millis) -> Effects:
+        lull_ms = self._streak.lull_ms(next(reversed(self.calls), 0), now)
+        effects = self._cancel(number, now)
+        for effect in effects:
+            if type(effect) is Send and type(effect.message) is Cancel:
+                effect.message.lull_ms = lull_ms
+        return effects
+
+    def _cancel(self, number: int, now: Millis) -> Effects:
         call = self.calls.get(number)
         if call is None:
             return []
@@ -584,7 +595,7 @@ class ClientCore:
 
     def _on_cancel_all(self, numbers: list[int], now: Millis) -> Effects:
         effects = self.dispatcher.give_up_all(filter(None, map(self.calls.get, numbers)), now)
-        return effects + [effect for number in numbers for effect in self._on_cancel(number, now)]
+        return effects + [effect for number in numbers for effect in self._cancel(number, now)]
 
     def _on_peer_lost(self, event: PeerLost, now: Millis) -> Effects:
         if is_store(event.peer):

@@ -54,6 +54,7 @@ from cloudburst_runtime.executor.endings import Endings
 from cloudburst_runtime.executor.handing import Handing
 from cloudburst_runtime.executor.limits import Limits
 from cloudburst_runtime.executor.load import LoadWatch
+from cloudburst_runtime.executor.lulls import Lull
 from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.orders import Orders
 from cloudburst_runtime.executor.outgoing import (
@@ -172,6 +173,7 @@ class ExecutorCore:
         self.load = LoadWatch(config, self.tasks, self._is_light)
         self.stealing = Stealing(config, self.tasks, self.load, peers)
         self.runner = Runner(name, config, self.load, self.stealing)
+        self.lull = Lull(self.runner)
         self.arrears = Arrears(peers)
         self.crowding = Crowding(name)
         self.departures = Departures()
@@ -412,6 +414,7 @@ class ExecutorCore:
             dropped = self._drop([task for task in found if task is not None], now)
         else:
             dropped = self._drop([task for task in tasks.values() if task.id[:3] == attempt], now)
+        self.lull.note(message, now)
         return dropped + self.operations.snapshots.release(attempt)
 
     def _on_reclaim(self, message: Reclaim, now: Millis) -> Effects:

@@ -307,6 +307,8 @@ class Runner:
             now = outcomes[-1].ended
         took_ms, self.since = now - self.since, now
         self.ran_count += count
+        if task.cancelled and count == 1 and first.ended - first.started < QUICK_MS:
+            return  # it was cut short, which says nothing of its function
         is_short = first.ended - first.started + first.decode_ms < self._short_ms
         self.short_count = self.short_count + count if is_short else 0
         if not is_short:

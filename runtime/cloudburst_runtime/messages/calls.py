@@ -118,13 +118,15 @@ class Returns(Wire, tag=95):
 class Cancel(Wire, tag=63):
     """Client → executors of a schedule: drop this attempt, interrupt it if it runs.
 
-    ``nodes``: how many its plan has; 0 if that is not known.
+    ``nodes``: how many its plan has; 0 if that is not known. ``lull_ms``: further ones are to be expected
+    for so long, and what waits behind it should not begin.
     """
 
     client: PeerName
     number: int
     attempt: int
     nodes: int = 0
+    lull_ms: float = 0.0
 
 
 class Reclaim(Wire, tag=173):

@@ -13,6 +13,7 @@ import itertools
 import os
 import signal
 import sys
+import time
 import traceback
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -104,6 +105,9 @@ take: Python's own default is five times that."""
 
 FRESH_MS = 0.25
 """How often messages are read for a function that reads keys again and again: it may wait for a change."""
+
+DOZE_MS = 1.0
+"""How often they are read in a lull: to be woken for each cancel would take more of their sender's time."""
 
 UNREPORTED_MS = 25.0
 """Nobody need be told that a call still runs which has not run for so long."""
@@ -262,7 +266,7 @@ class ExecutorProcess:
         todo, sandbox, loop, eager = self.todo, self.sandbox, self.loop, self.core.config.spins_for_work
         loans, stored = self._lending.loans, self._stored.loans
         news, chore = self._slate.news, self._rest_briefly
-        beat_due, turns = self._heartbeat.due, self.core.runner
+        beat_due, turns, lull = self._heartbeat.due, self.core.runner, self.core.lull
         client = followed = ""
         heap.keep()
         if self.core.config.executor_memory_bytes:
@@ -272,6 +276,8 @@ class ExecutorProcess:
             while not todo:
                 if not loop.wait(todo.__len__, self.counter.due or self._rests_at, eager, chore):  # type: ignore[arg-type]
                     self._rest(now_ms())
+            if lull.until:
+                self._hesitate()
             client, before = todo[0][0].id.client, client
             beat_due[0] = turns.since
             self._run_next(self._take_next() if news[0] else todo.popleft())
@@ -296,6 +302,14 @@ class ExecutorProcess:
         self._rows.is_chunk = effect.is_chunk
         self._slate.write([each.id for each in tasks] if len(tasks) > 1 else [tasks[0].id])
         self.todo.append(tasks)
+
+    def _hesitate(self) -> None:
+        task = self.todo[0][0]
+        with self.loop.lock:
+            until = self.core.lull.take(task)
+        while not task.cancelled and (left_ms := until - now_ms()) > 0:
+            time.sleep(min(left_ms, DOZE_MS) / 1000)
+            self.loop.wait(lambda: task.cancelled, now_ms(), eager=False)
 
     def _take_next(self) -> list[Task]:
         """The next run after a `Reclaim` was announced: only in `todo` may it be given back."""
