@@ -229,3 +229,52 @@ def test_a_full_series_does_not_try_a_class_again_for_each_row(monkeypatch: pyte
             monkeypatch.setattr(series, "PREAMBLES_MAX", 0)
         encode(made["Visit"](), series=one)
     assert tried == []
+
+
+HOLDING = """
+    def relu(x): return max(x, 0)
+    def leaky(x): return relu(x) + x / 10
+    def scaled(n): return lambda x: n * leaky(x)
+    def tagged(n):
+        f = scaled(n)
+        f.tag = n
+        return f
+    def identity(x): return x
+    class Layer:
+        def __init__(self, act): self.act = act
+        def is_linear(self): return self.act == identity
+    """
+
+
+@pytest.mark.parametrize("act", ["leaky", "scaled(n)"])
+def test_a_class_keeps_its_definition_in_a_preamble_with_functions(act: str, tmp_path: Path) -> None:
+    made = cell(HOLDING)
+    sent = [each.data for each in mapped(f"Layer({act})", made)]
+    assert definitions.__name__.encode() in sent[-1]
+    expected = eval(f"[{act}(10) for n in range({ROWS})]", made)
+    assert told(sent, f"[read(n).act(10) for n in range({ROWS})]", tmp_path) == expected
+
+
+@pytest.mark.parametrize("late", ["(Layer(leaky), {identity})", "(Layer(leaky), {Layer(identity)})"])
+def test_a_late_row_with_a_function_that_the_class_names_has_that_once(late: str, tmp_path: Path) -> None:
+    sent = mapped(f"{late} if n > 7 else (Layer(leaky), None)", cell(HOLDING))
+    asked = "row := read(n), other := row[1].pop(), type(row[0])(getattr(other, 'act', other)).is_linear()"
+    assert (
+        told([each.data for each in sent[8:]], f"[({asked})[-1] for n in range(4)]", tmp_path) == [True] * 4
+    )
+
+
+def test_so_has_one_whose_function_is_of_the_same_code_as_the_earlier_ones(tmp_path: Path) -> None:
+    made = cell(f"""{HOLDING}
+    identity = scaled(1)
+    """)
+    last = mapped(f"Layer(identity if n == {ROWS - 1} else scaled(n))", made)[-1]
+    assert told([last.data], "read(0).is_linear()", tmp_path) is True
+
+
+def test_rows_that_cannot_have_that_preamble_get_another() -> None:
+    made, one = cell(HOLDING), Series()
+    for n in range(ROWS):
+        encode(made["Layer"](made["scaled"](n)), series=one)
+    first, *later = (encode(made["Layer"](made["tagged"](n)), series=one).data for n in range(3))
+    assert [b"fill_function" in each for each in (first, *later)] == [False, True, True]

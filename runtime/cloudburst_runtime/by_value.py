@@ -369,6 +369,16 @@ class ValuePickler(SlicingPickler):
         """Whether it has met any apart from definitions."""
         return not self.defines or bool(self._beside)
 
+    @property
+    def has_definitions(self) -> bool:
+        """Whether it has met classes, and each has gone as a definition of its own."""
+        return self.defines and bool(self._defined) and not self._families()
+
+    def go_on_from(self, other: SlicingPickler) -> None:
+        super().go_on_from(other)
+        if isinstance(other, ValuePickler):
+            self._defined, self._beside = other._defined.copy(), other._beside.copy()
+
     @classmethod
     def dumps(cls, value: object, own: definitions.Classes = ()) -> bytes:
         """The pickle of a value."""
@@ -424,10 +434,7 @@ class ValuePickler(SlicingPickler):
             is_apart = isinstance(obj, type) and not self._modules  # else its methods share their imports
             if is_apart and (known := self._definition_of(obj)):
                 return known.reduced(obj)
-            if kind is types.FunctionType and self._may_go_beside(obj):
-                self._beside.append(obj)
-            else:
-                self._meet_code(obj)
+            self._meet_apart(obj)
         reduced = super().reducer_override(obj)
         if reduced is NotImplemented:
             self.named[id(obj)] = obj
@@ -444,6 +451,13 @@ class ValuePickler(SlicingPickler):
             self._functions[place] = methods.named(method.__func__, cls, known, _dumps_alone)
         function = self._functions[place]
         return NotImplemented if function is None else (types.MethodType, (function, method.__self__))
+
+    def _meet_apart(self, code: Any) -> None:
+        """A function, class or module is no definition."""
+        if type(code) is types.FunctionType and self._may_go_beside(code):
+            self._beside.append(code)
+        else:
+            self._meet_code(code)
 
     def _may_go_beside(self, function: types.FunctionType) -> bool:
         is_theirs = self._own or any(each.makeup.reaches(function) for each in self._defined)

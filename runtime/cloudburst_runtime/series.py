@@ -6,6 +6,7 @@ nothing. What a function reaches is taken to stay as it is while the series last
 Rows with the same code begin with the same *preamble*: a pickle of that, which ends by dropping what
 it has made. The pickler of a row starts with the memo that this has left, so it only refers to all of that.
 A loop makes many functions of one code; so the preamble has a *mould* of each, without closure and defaults.
+It has classes as their `definitions` as long as the rows' functions may go beside those.
 """
 
 from __future__ import annotations
@@ -65,6 +66,8 @@ class Series:
         self._places: object = None
         self._seen: dict[tuple[object, ...], int] = {}
         """How many rows with this code had some of it apart from definitions."""
+        self._undefined: set[tuple[object, ...]] = set()
+        """The code of rows of which one had no definitions, or code that cannot go beside them."""
         self._last: tuple[object, ...] = ()
         """The code of the row that is being encoded, if that was looked for."""
         self._preambles: dict[tuple[object, ...], _Preamble] = {}
@@ -87,8 +90,16 @@ class Series:
         self.rebinds |= pickler.rebinds
         if not self.has_code:
             self.routine.learn(pickler)
-        elif self._last and not self._is_full():
-            self._seen[self._last] = self._seen.get(self._last, 0) + 1
+        elif self._last:
+            self._note_code(self._last, pickler)
+
+    def _note_code(self, key: tuple[object, ...], pickler: ValuePickler) -> None:
+        if (known := self._preambles.get(key)) is not None and known.pickler.defines and not pickler.defines:
+            del self._preambles[key]  # each such row would be pickled twice
+        if not self._is_full():
+            self._seen[key] = self._seen.get(key, 0) + 1
+            if not pickler.has_definitions:
+                self._undefined.add(key)
 
     def note_places(self, places: object) -> bool:
         """A row lies there in shared memory; whether that is elsewhere than the last such row."""
@@ -110,7 +121,11 @@ class Series:
                 try_again(cls)
         if seen < (SEEN_MIN if has_functions else CLASSES_SEEN_MIN):
             return None
-        new = self._preambles[key] = _Preamble(code)
+        try:
+            new = _Preamble(code, self.checked, defines=key not in self._undefined)
+        except Unsteady:
+            new = _Preamble(code, self.checked, defines=False)
+        self._preambles[key] = new
         self._bytes += new.nbytes
         return new
 
@@ -150,11 +165,14 @@ def _can_be_cast(function: FunctionType) -> bool:
 
 
 class _Preamble:
-    def __init__(self, code: Code) -> None:
+    def __init__(self, code: Code, checked: Checked, defines: bool) -> None:
+        self.checked = checked if defines else {}
         self.moulds = {key: inplace.cast(part) for key, part in code.items() if type(part) is FunctionType}
         self.buffers: list[memoryview] = []
-        self.pickler = ValuePickler(file := File(), collector(self.buffers), defines=False)
+        self.pickler = ValuePickler(file := File(), collector(self.buffers), (), self.checked, defines)
         self.pickler.dump([inplace.cast, inplace.fill_function, *(code | self.moulds).values()])
+        if defines and not self.pickler.has_definitions:
+            raise Unsteady
         self.data, self.long = file.getvalue().removesuffix(pickle.STOP) + pickle.POP, file.long
         self.nbytes = sum(map(len, file.pieces() + self.buffers))
         file.close()
@@ -162,7 +180,7 @@ class _Preamble:
 
 class _RowPickler(ValuePickler):
     def __init__(self, file: File, buffers: list[memoryview], preamble: _Preamble) -> None:
-        super().__init__(file, collector(buffers), defines=False)
+        super().__init__(file, collector(buffers), (), preamble.checked, preamble.pickler.defines)
         self.go_on_from(preamble.pickler)
         self._moulds = preamble.moulds
 
@@ -181,6 +199,8 @@ class _RowPickler(ValuePickler):
                 cells[at] = cell.cell_contents
                 if isinstance(cells[at], ModuleType):  # its submodules have to go along
                     return super().reducer_override(obj)
+        if self.defines:
+            self._meet_apart(obj)
         slots = {name: own for name in _SLOTS if (own := getattr(obj, name)) is not getattr(mould, name)}
         if annotations := annotated.sayable(obj).__annotations__:
             slots["__annotations__"] = annotations
