@@ -151,3 +151,67 @@ def test_one_of_a_subclass_that_was_made_elsewhere_has_not_the_variables_of_here
     back = told([usual(notebook["Model"])], f"{made}, {encoded}", tmp_path)
     notebook["RATE"] = 10
     assert pickle.loads(back)() == 6
+
+
+HOLDING = """
+    import dataclasses
+    SLOPE = 2
+    def relu(x): return max(SLOPE * x, 0)
+    def twice(x): return 2 * x
+    def step(x): return x > 0
+    def deep(x): return -x
+    def deepest(): return deep
+    class Layer:
+        def __init__(self, act=relu, *, gate=step): self.act, self.gate = act, gate
+        def is_usual(self): return self.act == relu and self.gate == step
+        def is_twice(self): return [self.act == twice for _ in "."][0]
+        def is_deep(self): return self.act == deepest()
+        def is_own(self): return self.act == type(self).is_usual
+    class Dense(Layer): ...
+    class Other:
+        def __init__(self, act): self.act = act
+        def is_usual(self): return self.act == relu
+    @dataclasses.dataclass
+    class Settings:
+        act: object = relu
+        def is_usual(self): return self.act == relu
+    """
+
+
+@pytest.mark.parametrize("text", ["Layer()", "Dense()", "Layer(twice)", "Settings()", "[Layer(), Dense()]"])
+def test_nor_is_one_whose_object_holds_a_function_that_it_names(text: str) -> None:
+    value = eval(text, cell(HOLDING))
+    usual(value)
+    whole = bytecodes(lambda: pickle.loads(dumps_by_value(value)))
+    assert bytecodes(lambda: decode(encode(value))) < whole / 2
+
+
+@pytest.mark.parametrize(
+    ("text", "asked"),
+    [
+        ("[Layer()]", "is_usual"),
+        ("[Dense(), Layer()]", "is_usual"),
+        ("[Settings()]", "is_usual"),
+        ("[Layer(twice)]", "is_twice"),
+        ("[Layer(deep)]", "is_deep"),
+        ("[Layer(Layer.is_usual)]", "is_own"),
+        ("[Layer(), Other(relu)]", "is_usual"),
+        ("[Other(relu), Settings(), Layer()]", "is_usual"),
+    ],
+)
+def test_that_function_is_one_in_object_and_class(text: str, asked: str, tmp_path: Path) -> None:
+    value = eval(text, cell(HOLDING))
+    usual(value)
+    sent = [encode(value).data] * 2
+    assert told(sent, f"[all(each.{asked}() for each in read(n)) for n in (0, 1)]", tmp_path) == [True, True]
+
+
+def test_it_arrives_with_what_it_had_captured_also_where_its_class_is_defined(tmp_path: Path) -> None:
+    made = cell(HOLDING)
+    usual(layer := made["Layer"]())
+    before = encode(layer)
+    made["SLOPE"] = 3
+    usual(layer)
+    after = encode(layer)
+    assert (decode(before).act(1), decode(after).act(1)) == (2, 3)
+    assert told([before.data, after.data], "[read(n).act(1) for n in (0, 1, 0)]", tmp_path) == [2, 3, 2]

@@ -362,7 +362,9 @@ class ValuePickler(SlicingPickler):
         """By identity, the classes, functions and modules that it has left to `pickle`."""
         self._beside: list[types.FunctionType] = []
         self._functions: dict[tuple[type, object], methods.Named | None] = {}
-        """Of the methods that it has met."""
+        """Of the methods that it has met, and of other functions that definitions have."""
+        self._owners: dict[types.FunctionType, type | None] = {}
+        """Of the latter, the classes whose pickles they are in."""
 
     @property
     def has_code(self) -> bool:
@@ -378,6 +380,7 @@ class ValuePickler(SlicingPickler):
         super().go_on_from(other)
         if isinstance(other, ValuePickler):
             self._defined, self._beside = other._defined.copy(), other._beside.copy()
+            self._owners, self._functions = other._owners.copy(), other._functions.copy()
 
     @classmethod
     def dumps(cls, value: object, own: definitions.Classes = ()) -> bytes:
@@ -434,6 +437,8 @@ class ValuePickler(SlicingPickler):
             is_apart = isinstance(obj, type) and not self._modules  # else its methods share their imports
             if is_apart and (known := self._definition_of(obj)):
                 return known.reduced(obj)
+            if kind is types.FunctionType and self._defined and (stands := self._held(obj)):
+                return inplace.identity, (stands,)
             self._meet_apart(obj)
         reduced = super().reducer_override(obj)
         if reduced is NotImplemented:
@@ -452,6 +457,22 @@ class ValuePickler(SlicingPickler):
         function = self._functions[place]
         return NotImplemented if function is None else (types.MethodType, (function, method.__self__))
 
+    def _held(self, function: types.FunctionType) -> methods.Named | None:
+        """What stands for a function that a definition has."""
+        known = next((each for each in self._defined if each.makeup.reaches(function)), None)
+        if known is None or self._own or self._modules:
+            return None
+        self._owners[function] = known.makeup.owner_of(function)
+        if any(map(self._has_copy, self._defined)):
+            return None
+        if (place := (known.classes[0], function)) not in self._functions:
+            self._functions[place] = methods.held(function, known, _dumps_alone)
+        return self._functions[place]
+
+    def _has_copy(self, known: definitions.Definition) -> bool:
+        """Whether it would bring one more of a function that the value has from another class."""
+        return any(known.makeup.owner_of(each) not in (None, owner) for each, owner in self._owners.items())
+
     def _meet_apart(self, code: Any) -> None:
         """A function, class or module is no definition."""
         if type(code) is types.FunctionType and self._may_go_beside(code):
@@ -469,7 +490,7 @@ class ValuePickler(SlicingPickler):
                 return each
         if (known := definitions.definition(cls, self.dumps, self._checked.get(cls))) is None:
             return None
-        if any(map(known.makeup.reaches, self._beside)):
+        if any(map(known.makeup.reaches, self._beside)) or (self._owners and self._has_copy(known)):
             return None
         if known.is_sure:
             self._checked[cls] = known
