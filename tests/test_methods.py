@@ -158,16 +158,24 @@ HOLDING = """
     SLOPE = 2
     def relu(x): return max(SLOPE * x, 0)
     def twice(x): return 2 * x
-    def step(x): return x > 0
+    def is_plain(layer): return layer.act == relu
     def deep(x): return -x
     def deepest(): return deep
     class Layer:
-        def __init__(self, act=relu, *, gate=step): self.act, self.gate = act, gate
-        def is_usual(self): return self.act == relu and self.gate == step
+        def __init__(self, act=relu): self.act = act
+        def is_usual(self): return self.act == relu
         def is_twice(self): return [self.act == twice for _ in "."][0]
         def is_deep(self): return self.act == deepest()
         def is_own(self): return self.act == type(self).is_usual
     class Dense(Layer): ...
+    class Keyed:
+        def __init__(self, *, act=relu): self.act = act
+        def is_usual(self): return self.act == Keyed().act
+    class Checked:
+        def __init__(self, act=relu, check=is_plain): self.act, self.check = act, check
+    class Bound:
+        def __init__(self): self.act, self.check = relu, self.is_usual
+        def is_usual(self): return self.act == relu
     class Other:
         def __init__(self, act): self.act = act
         def is_usual(self): return self.act == relu
@@ -178,7 +186,7 @@ HOLDING = """
     """
 
 
-@pytest.mark.parametrize("text", ["Layer()", "Dense()", "Layer(twice)", "Settings()", "[Layer(), Dense()]"])
+@pytest.mark.parametrize("text", ["Layer()", "Dense()", "Layer(twice)", "Settings()", "Keyed()"])
 def test_nor_is_one_whose_object_holds_a_function_that_it_names(text: str) -> None:
     value = eval(text, cell(HOLDING))
     usual(value)
@@ -192,6 +200,7 @@ def test_nor_is_one_whose_object_holds_a_function_that_it_names(text: str) -> No
         ("[Layer()]", "is_usual"),
         ("[Dense(), Layer()]", "is_usual"),
         ("[Settings()]", "is_usual"),
+        ("[Keyed()]", "is_usual"),
         ("[Layer(twice)]", "is_twice"),
         ("[Layer(deep)]", "is_deep"),
         ("[Layer(Layer.is_usual)]", "is_own"),
@@ -215,3 +224,20 @@ def test_it_arrives_with_what_it_had_captured_also_where_its_class_is_defined(tm
     after = encode(layer)
     assert (decode(before).act(1), decode(after).act(1)) == (2, 3)
     assert told([before.data, after.data], "[read(n).act(1) for n in (0, 1, 0)]", tmp_path) == [2, 3, 2]
+
+
+def test_it_is_one_in_a_class_and_its_subclass_also_when_they_are_first_sent(tmp_path: Path) -> None:
+    sent = encode(eval("[Dense(), Layer()]", cell(HOLDING))).data
+    assert told([sent], "[each.is_usual() for each in read(0)]", tmp_path) == [True, True]
+
+
+def test_two_that_an_object_holds_share_each_other_where_its_class_is_defined() -> None:
+    made = cell(HOLDING)
+    usual(checked := made["Checked"]())
+    back = decode(encode(checked))
+    assert back.check(back)
+
+
+def test_so_do_one_and_a_bound_method() -> None:
+    usual(bound := cell(HOLDING)["Bound"]())
+    assert decode(encode(bound)).check()

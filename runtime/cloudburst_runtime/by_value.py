@@ -362,9 +362,9 @@ class ValuePickler(SlicingPickler):
         """By identity, the classes, functions and modules that it has left to `pickle`."""
         self._beside: list[types.FunctionType] = []
         self._functions: dict[tuple[type, object], methods.Named | None] = {}
-        """Of the methods that it has met, and of other functions that definitions have."""
-        self._owners: dict[types.FunctionType, type | None] = {}
-        """Of the latter, the classes whose pickles they are in."""
+        """Of the methods that it has met."""
+        self._held: list[types.FunctionType] = []
+        """The function that goes by its place in a definition, if one does."""
 
     @property
     def has_code(self) -> bool:
@@ -380,7 +380,7 @@ class ValuePickler(SlicingPickler):
         super().go_on_from(other)
         if isinstance(other, ValuePickler):
             self._defined, self._beside = other._defined.copy(), other._beside.copy()
-            self._owners, self._functions = other._owners.copy(), other._functions.copy()
+            self._held = other._held.copy()
 
     @classmethod
     def dumps(cls, value: object, own: definitions.Classes = ()) -> bytes:
@@ -437,8 +437,8 @@ class ValuePickler(SlicingPickler):
             is_apart = isinstance(obj, type) and not self._modules  # else its methods share their imports
             if is_apart and (known := self._definition_of(obj)):
                 return known.reduced(obj)
-            if kind is types.FunctionType and self._defined and (stands := self._held(obj)):
-                return inplace.identity, (stands,)
+            if kind is types.FunctionType and (stands := self._through_class(obj)):
+                return stands.__reduce__()
             self._meet_apart(obj)
         reduced = super().reducer_override(obj)
         if reduced is NotImplemented:
@@ -447,7 +447,8 @@ class ValuePickler(SlicingPickler):
 
     def _method(self, method: types.MethodType) -> Any:
         self.kinds.add(types.MethodType)
-        if self._own or self._modules or not self.defines or (cls := methods.class_of(method)) is None:
+        is_apart = self.defines and not (self._own or self._modules or self._held)
+        if not is_apart or (cls := methods.class_of(method)) is None:
             return NotImplemented
         if (known := self._definition_of(cls)) is None:
             self._meet_code(cls)  # as it would soon; to ask for it again would count as another try
@@ -457,21 +458,19 @@ class ValuePickler(SlicingPickler):
         function = self._functions[place]
         return NotImplemented if function is None else (types.MethodType, (function, method.__self__))
 
-    def _held(self, function: types.FunctionType) -> methods.Named | None:
-        """What stands for a function that a definition has."""
-        known = next((each for each in self._defined if each.makeup.reaches(function)), None)
-        if known is None or self._own or self._modules:
+    def _through_class(self, function: types.FunctionType) -> methods.Named | None:
+        """What stands for a function that one definition has; of the first such in a value alone, for where
+        the class was defined each would come with its own copy of what they share."""
+        if self._own or self._modules or self._held or self._functions:
             return None
-        self._owners[function] = known.makeup.owner_of(function)
-        if any(map(self._has_copy, self._defined)):
+        reaching = self._reaching(function)
+        if len(reaching) != 1 or (stands := methods.held(function, reaching[0], _dumps_alone)) is None:
             return None
-        if (place := (known.classes[0], function)) not in self._functions:
-            self._functions[place] = methods.held(function, known, _dumps_alone)
-        return self._functions[place]
+        self._held.append(function)
+        return stands
 
-    def _has_copy(self, known: definitions.Definition) -> bool:
-        """Whether it would bring one more of a function that the value has from another class."""
-        return any(known.makeup.owner_of(each) not in (None, owner) for each, owner in self._owners.items())
+    def _reaching(self, function: types.FunctionType) -> list[definitions.Definition]:
+        return [each for each in self._defined if each.makeup.reaches(function)]
 
     def _meet_apart(self, code: Any) -> None:
         """A function, class or module is no definition."""
@@ -481,7 +480,7 @@ class ValuePickler(SlicingPickler):
             self._meet_code(code)
 
     def _may_go_beside(self, function: types.FunctionType) -> bool:
-        is_theirs = self._own or any(each.makeup.reaches(function) for each in self._defined)
+        is_theirs = self._own or self._reaching(function)
         return not is_theirs and len(self._beside) < BESIDE_MAX and stands_alone(function)
 
     def _definition_of(self, cls: type) -> definitions.Definition | None:
@@ -490,7 +489,7 @@ class ValuePickler(SlicingPickler):
                 return each
         if (known := definitions.definition(cls, self.dumps, self._checked.get(cls))) is None:
             return None
-        if any(map(known.makeup.reaches, self._beside)) or (self._owners and self._has_copy(known)):
+        if any(map(known.makeup.reaches, self._beside + self._held)):
             return None
         if known.is_sure:
             self._checked[cls] = known

@@ -152,10 +152,6 @@ class Makeup:
         """Whether the function is in their pickle."""
         return function in self._owners
 
-    def owner_of(self, function: types.FunctionType) -> type | None:
-        """In the pickle of which of them it is, unless they are a family."""
-        return self._owners.get(function)
-
     def _look(self) -> list[Any]:
         parts = gc.get_referents(*self._holders)
         parts += chain.from_iterable(self._tables)  # keys that are texts are no referents

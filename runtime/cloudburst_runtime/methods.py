@@ -59,7 +59,7 @@ def _found(cls: type, name: str) -> tuple[type, Any]:
 
 
 class Named(NamedTuple):
-    """In a pickle it stands for the function of methods, once for all; ``alone``: that function's pickle."""
+    """In a pickle it stands for a function that a class has; ``alone``: that function's pickle."""
 
     cls: type
     name: str

@@ -193,7 +193,7 @@ class _RowPickler(ValuePickler):
         mould = self._moulds.get(place_of(obj)) if type(obj) is FunctionType else None
         if mould is None or travels_by_name(obj) or reads.defaults_count(obj):
             return super().reducer_override(obj)
-        if self.defines and any(each.makeup.reaches(obj) for each in self._defined):
+        if self.defines and self._reaching(obj):
             return super().reducer_override(obj)
         cells = {}
         for at, cell in enumerate(obj.__closure__ or ()):
