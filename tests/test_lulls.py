@@ -115,6 +115,16 @@ def test_calls_that_were_cut_short_do_not_make_their_function_quick(bench):
     assert "f" not in bench.core.runner.pace.quick
 
 
+def test_nor_does_a_lull_make_it_slow(bench):
+    bench.core.runner.pace.quick["f"] = None
+    cancel(bench, 1)
+    bench.ran()
+    bench.now = waits_until(bench)
+    bench.core.lull.waited(bench.now)
+    bench.ran()
+    assert "f" in bench.core.runner.pace.quick
+
+
 def test_one_that_has_run_for_long_before_it_was_cancelled_counts(bench):
     bench.core.runner.pace.quick["f"] = None
     cancel(bench, 1)

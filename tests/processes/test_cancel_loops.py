@@ -29,7 +29,7 @@ def queued(count, directory):
 
 
 def test_none_of_the_queued_calls_begins(monkeypatch, tmp_path):
-    monkeypatch.setattr(Streak, "lull_ms", lambda self, newest, now: 2000 * PATIENCE)
+    monkeypatch.setattr(Streak, "lull_ms", lambda self, open_calls, now: 2000 * PATIENCE)
     for future in queued(30, tmp_path):
         assert future.cancel()
         time.sleep(0.005)  # in which the next would begin

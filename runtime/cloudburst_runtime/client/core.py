@@ -578,7 +578,7 @@ class ClientCore:
         return self._after(self._end(call, result, now), result, now)
 
     def _on_cancel(self, number: int, now: Millis) -> Effects:
-        lull_ms = self._streak.lull_ms(next(reversed(self.calls), 0), now)
+        lull_ms = self._streak.lull_ms(len(self.calls), now)
         effects = self._cancel(number, now)
         for effect in effects:
             if type(effect) is Send and type(effect.message) is Cancel:

@@ -24,21 +24,22 @@ class Streak:
     Examples
     --------
     >>> streak = Streak()
-    >>> [streak.lull_ms(newest=9, now=now) for now in (100.0, 100.125, 100.25, 105.0)]
+    >>> [*map(streak.lull_ms, (9, 8, 7, 6), (100.0, 100.125, 100.25, 105.0))]
     [0.0, 0.125, 0.25, 0.0]
     """
 
     def __init__(self) -> None:
         self._began: Millis = -inf
         self._ends: Millis = -inf
-        self._newest = 0
+        self._open = 0
 
-    def lull_ms(self, newest: int, now: Millis) -> Millis:
+    def lull_ms(self, open_calls: int, now: Millis) -> Millis:
         """One more is cancelled; how long its executors are to wait for the next.
 
-        ``newest``: the number of the latest open call. Who goes on making calls wants them to run.
+        ``open_calls`` are fewer each time, unless it goes on making calls: then it wants them to run.
         """
-        if now > self._ends or newest > self._newest:
-            self._began, self._ends, self._newest = now, now, newest
+        if now > self._ends or open_calls >= self._open:
+            self._began = self._ends = now
+        self._open = open_calls
         self._ends = min(self._ends + GAP_MS, now + LULL_MS_MAX)
         return min(now - self._began, self._ends - now)

@@ -42,3 +42,7 @@ class Lull:
             return 0.0
         until, self.until = self.until, 0.0
         return until if task.id.client == self._client else 0.0
+
+    def waited(self, now: Millis) -> None:
+        """The task begins now: its function is not to count as slow for the lull."""
+        self._runner.since = now

@@ -307,9 +307,13 @@ class ExecutorProcess:
         task = self.todo[0][0]
         with self.loop.lock:
             until = self.core.lull.take(task)
+        if not until:
+            return
         while not task.cancelled and (left_ms := until - now_ms()) > 0:
             time.sleep(min(left_ms, DOZE_MS) / 1000)
             self.loop.wait(lambda: task.cancelled, now_ms(), eager=False)
+        with self.loop.lock:
+            self.core.lull.waited(now_ms())
 
     def _take_next(self) -> list[Task]:
         """The next run after a `Reclaim` was announced: only in `todo` may it be given back."""
