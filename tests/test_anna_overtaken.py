@@ -245,6 +245,16 @@ def test_a_put_that_another_owners_deletion_has_overtaken_is_still_made_again():
     assert net.in_the_end(deletion, put) == 5
 
 
+def test_two_owners_begin_different_generations_after_the_same_value():
+    net = Net(3)
+    ahead, behind = net.client(NODE), net.client("s3")
+    net.do(ahead, "write", KEY, delta("first", None, ahead, 1_000_000, "lww"))
+    net.slow = {(NODE, "s3"), ("s2", "s3")}
+    assert net.delete(ahead) in net.answers
+    assert net.do(ahead, "write", KEY, delta("old", None, ahead, 1_000_100, "lww")) in net.answers
+    assert net.in_the_end(net.delete(behind)) is None
+
+
 def test_a_deletion_that_has_missed_a_value_is_made_again_though_the_first_answer_is_lost():
     net = Net(3)
     ahead, behind = net.client(NODE), net.client("s3")
@@ -298,6 +308,7 @@ def test_a_deletion_by_the_new_ring_ends_a_put_by_the_old(is_waiting):
     assert net.put(ahead, "old") in net.answers
     deletions = [net.delete(behind)] if is_waiting else []
     net.move(MOVED)
+    net.wake(behind)
     assert net.in_the_end(*(deletions or [net.delete(behind)])) is None
 
 
@@ -338,13 +349,62 @@ def test_an_owner_that_stays_answers_reads_while_it_compares():
     assert net.get(NODE) == "old"
 
 
-def test_one_of_two_owners_takes_writes_while_it_compares():
+def test_one_of_two_owners_takes_puts_while_it_compares():
     net = Net(2, others=2)
     writer = net.client(NODE)
     net.slow = {("s2", NODE)}
     net.move([NODE, "s3"])
     assert net.put(writer, "new") in net.answers
-    assert net.delete(writer) in net.answers
+
+
+@pytest.mark.parametrize("after", [[NODE, "s3"], [NODE]])
+def test_but_no_deletion_while_the_other_may_acknowledge_a_put_that_changes_nothing(after):
+    net = Net(2, others=1)
+    deleter, writer = net.client(NODE), net.client("s2")
+    net.put(deleter, SMALL)
+    net.move(after, NODE, "s3")
+    deletion = net.delete(deleter)
+    assert deletion not in net.answers
+    net.tell_ring()
+    assert deletion in net.answers
+    assert net.in_the_end(net.put(writer, SMALL)) == SMALL
+
+
+def test_a_put_that_is_turned_away_is_not_shown_before_a_new_owner_has_it():
+    net = Net(3, others=1)
+    writer, reader = net.client("s2"), net.client("s2")
+    net.slow = {("s2", other) for other in (NODE, "s3", "s4")}
+    net.put(writer, "new")
+    net.move(MOVED)
+    assert net.do(reader, "read", [KEY], {}) not in net.answers
+
+
+def test_a_deletion_that_is_turned_away_does_not_end_a_put_that_has_followed_it():
+    net = Net(3, others=1)
+    deleter, writer = net.client(NODE), net.client("s2")
+    net.put(deleter, "old")
+    net.slow = {("s2", NODE), ("s3", NODE)}
+    deletion = net.delete(deleter)
+    assert net.get("s2") is None
+    assert net.put(writer, "new") in net.answers
+    net.move(MOVED)
+    net.wake(deleter)
+    assert net.in_the_end(deletion) == "new"
+
+
+@pytest.mark.parametrize("after", [MOVED, [NODE, "s4"]])
+def test_the_first_of_two_deletions_that_wait_is_turned_away_too(after):
+    net = Net(3, others=1)
+    ahead, first, second = net.client("s3"), net.client(NODE), net.client(NODE)
+    net.cores[ahead]._clock.observe(1_000_000)
+    net.slow = set(UNTOLD)
+    net.delete(ahead)
+    assert net.put(ahead, "old") in net.answers
+    deletion = net.delete(first)
+    net.cores[second].cancel(net.delete(second))
+    net.move(after)
+    net.wake(first)
+    assert net.in_the_end(deletion) is None
 
 
 def test_a_cache_that_has_missed_an_update_shows_no_value_whose_deletion_is_forgotten():

@@ -39,7 +39,7 @@ SHOWN_BY = {
     "client-overlooks-along": 96,
     "client-reads-the-old": 7,
     "client-snatches": 1,
-    "deletion-depends-on-nothing": 515,
+    "deletion-depends-on-nothing": 1002,
     "executor-begins-behind": 1,
     "executor-misfills": 1,
     "executor-obeys-behind": 3,
@@ -51,11 +51,11 @@ SHOWN_BY = {
     "snapshot-reverted": 20932,
     "standstill-of-one": 8,
     "store-acknowledges-alone": 2,
-    "store-adds-early": 259,
+    "store-adds-early": 419,
     "store-hides-a-deletion": 8,
     "store-lists-the-deleted": 14,
     "store-reads-behind": 34,
-    "store-trusts-one-ring": 20,
+    "store-trusts-one-ring": 596,
     "store-waits-for-nobody": 8,
     "types-drop-one": 9,
 }
@@ -153,6 +153,8 @@ LEVEL_REGRESSIONS = (
     ("dsc/piles/ambush", 62),  # the same, as gossip had overtaken that of another store
     ("lww/contested/moving", 20),  # a put by a new ring was lost to a deletion by the old
     ("lww/contested/moving", 117),  # a deletion missed a value while its key changed hands
+    ("dsc/contested/moving", 7007),  # two owners began the same generation, and the later ended nothing
+    ("lww/contested/ambush", 7103),  # the same
 )
 
 

@@ -90,7 +90,11 @@ class Owners:
 
     def holders(self, key: str) -> list[PeerName]:
         """Who may have something of this key: stores that run, the current owners first, and heirs."""
-        return self.sources(key if key in self.apart else partition_of(key))
+        return self.sources(self.part(key))
+
+    def part(self, key: str) -> Part:
+        """The one that a key is compared in."""
+        return key if key in self.apart else partition_of(key)
 
     def running(self, key: str) -> set[PeerName]:
         """Those of a key's owners that run."""

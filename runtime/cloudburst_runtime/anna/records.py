@@ -114,7 +114,7 @@ class Records:
         live = self.live.get(key)
         if live is not None and live.lattice is not None and type_of(live.lattice) in PLAIN:
             stamp = max(stamp, live.stamp + 1)
-        return max(stamp, self.generation(key) + 1)
+        return self.deletions.own(key, max(stamp, self.generation(key) + 1))
 
     def is_deleted_after(self, key: str, stamp: Micros, heard: Micros) -> bool:
         """Whether a key was deleted after some time, by what is known here and a writer has ``heard``."""

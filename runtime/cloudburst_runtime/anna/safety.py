@@ -50,6 +50,8 @@ class Safety:
         The other owners of a key.
     owns
         Whether this store is one.
+    may_lag
+        Whether a write of it may have been acknowledged without this store.
     """
 
     def __init__(
@@ -59,33 +61,36 @@ class Safety:
         deltas: Deltas,
         partners: Callable[[str], tuple[PeerName, ...]],
         owns: Callable[[str], bool],
+        may_lag: Callable[[str], bool],
     ) -> None:
         self._replica = replica
         self._exchange = exchange
         self._deltas = deltas
         self._partners = partners
         self._owns = owns
+        self._may_lag = may_lag
         self._withheld = Withheld()
 
-    def tell_anew(self) -> Effects:
-        """Keys have other owners, who have none of what is kept back; give out what needs none any more."""
+    def tell_anew(self, ring: Ring, is_unsure: Callable[[str], bool]) -> Effects:
+        """Keys have other owners, who have none of what is kept back; give out what needs none any more.
+
+        Who has written a key that ``is_unsure`` is to ask again, by this ring.
+        """
         for key, seq in self._withheld.shown:
             self.tell(key, seq)
-        return [effect for key in self._withheld.keys for effect in self.release(key)]
+        unsure = filter(is_unsure, self._withheld.keys)
+        effects = [effect for key in unsure for effect in self._turn_away(key, ring)]
+        return effects + [effect for key in self._withheld.keys for effect in self.release(key)]
 
-    def turn_away(self, is_unsure: Callable[[str], bool], ring: Ring) -> Effects:
-        """The writes that wait for some keys are to be made again, by this ring, unless they are deleted."""
+    def _turn_away(self, key: str, ring: Ring) -> Effects:
+        """All writes that wait for the key, but puts that were deleted here since."""
         effects: Effects = []
-        for key in filter(is_unsure, self._withheld.keys):
-            for kept in self._withheld.take(key):
-                reply = kept.send.message
-                if kept.ended_by or not isinstance(reply, PutReply):
-                    self._withheld.add(kept)
-                elif kept.deletes:  # under its own number it would count as done
-                    reply.outdated = True
-                    effects.append(kept.send)
-                else:
-                    effects.append(Send(kept.send.peer, Elsewhere(reply.req, ring)))
+        for kept in self._withheld.take(key):
+            reply = kept.send.message
+            if isinstance(reply, PutReply) and (kept.deletes or not kept.ended_by):
+                effects.append(Send(kept.send.peer, Elsewhere(reply.req, ring)))
+            else:
+                self._withheld.add(kept)
         return effects
 
     def tell(self, key: str, first: int | None = None) -> None:
@@ -124,7 +129,7 @@ class Safety:
         """Keep back whatever shows the last change of one of the keys, until that is safe."""
         shows = self._unsafe(keys)
         if not shows:
-            if type(write) is Delete and len(self._partners(write.key)) > 1:  # its first answer may be lost
+            if type(write) is Delete and self._may_lag(write.key):  # it comes again, after no answer
                 for send in (
                     each for each in effects if type(each) is Send and is_merged(write, each.message)
                 ):
@@ -188,7 +193,7 @@ class Safety:
             if record is not None and record.generation > max(reply.generation, kept.ended_by):
                 reply.generation = record.generation
                 has_missed = kept.deletes and record.lattice is not None
-                reply.outdated = has_missed and len(self._partners(key)) > 1
+                reply.outdated = has_missed and self._may_lag(key)
 
 
 def _travelling(record: Stored, afar: bool) -> int:

@@ -19,10 +19,10 @@ changes, to a set or a counter say: else it would show that without an earlier o
 *Changes of the ring.* An owner compares each part that has changed hands, or lost an owner, with all of its
 sources, former owners among them (`reconcile`); until then it pulls what it is asked for, unless it was
 an owner all along. Majorities of two rings need not overlap: so of three owners or more each pulls for a
-write, and what waits for its majority when the owners change is made again. For a deletion the sources answer
-only when they have the ring, and take no put by the old one any more. When every store has compared
-everything, the node settles the ring, and who keeps a part no longer drops it. What changes while the ring is
-settled is compared once more some time later.
+put, and what waits for its majority when the owners change is asked for again. For a deletion any owner
+pulls, and the sources answer only when they have the ring: they take no put by the old one any more. When
+every store has compared everything, the node settles the ring, and who keeps a part no longer drops it. What
+changes while the ring is settled is compared once more some time later.
 
 *A value that cannot be read* is pulled from the other stores before its key is served again, and compared
 with them in any case (`doubts`).
@@ -245,6 +245,7 @@ class StoreCore(Surveyor):
     def _on_ring(self, peer: PeerName, ring: Ring, now: Millis) -> Effects:
         if self.owners is None:
             self.replica.records.deletions.join(ring.forgotten)
+            self.replica.records.deletions.may_lag = self._may_lag
             self.replica.deltas = self.deltas
             self.reconciler.index()
         elif ring.epoch <= self.owners.epoch:
@@ -255,8 +256,7 @@ class StoreCore(Surveyor):
         self.exchange.epoch = ring.epoch
         self.exchange.meet(others, ring.afar)
         self.reconciler.begin(owners)
-        effects = [] if before is None else self.safety.turn_away(partial(self._is_unsure, before), ring)
-        effects += self.safety.tell_anew()
+        effects = self.safety.tell_anew(ring, partial(self._is_unsure, before or owners))
         if owners.is_settled:
             effects += self.reconciler.find_strays()
             self._doubts.retain(lambda key: self._owns(key) or self.exchange.is_wanted(key))
@@ -304,7 +304,7 @@ class StoreCore(Surveyor):
                 return [Send(peer, Elsewhere(message.req, owners.ring))]
         if owners.has_absent and self._is_absent(Received(peer, message), keys, now):
             return []
-        lacking = self._lacking(keys, self._floor_of(message), type(message) is not Get)
+        lacking = self._lacking(keys, self._floor_of(message), type(message))
         attempt = message.attempt if type(message) is Put and message.once else 0
         if attempt:
             lacking |= dict.fromkeys(self._holders(keys[0]), keys)
@@ -323,7 +323,7 @@ class StoreCore(Surveyor):
             return message.deps if adds_up(message.lattice) else {}
         return message.floor if type(message) is Get else {}
 
-    def _lacking(self, keys: Iterable[str], floor: Vector, writes: bool) -> dict[PeerName, list[str]]:
+    def _lacking(self, keys: Iterable[str], floor: Vector, request: type) -> dict[PeerName, list[str]]:
         """Whom to ask about which of the keys before they may be served."""
         lacking: dict[PeerName, list[str]] = {}
         unseen = [store for store, number in floor.items() if self._is_behind(store, number)]
@@ -333,7 +333,7 @@ class StoreCore(Surveyor):
         for key in keys:
             stores = dict.fromkeys(unseen)
             if handover:
-                stores.update(dict.fromkeys(self.reconciler.unready(key, writes)))
+                stores.update(dict.fromkeys(self.reconciler.unready(key, request)))
             if key in self._doubts.of:
                 stores.update(dict.fromkeys(self._holders(key)))
             for store in stores:

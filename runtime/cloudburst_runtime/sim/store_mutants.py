@@ -182,10 +182,10 @@ class _Reticent(StoreCore):
 class _Confident(StoreCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
-        self.safety.turn_away = lambda is_unsure, ring: []  # type: ignore[method-assign]
+        self.safety._turn_away = lambda key, ring: []  # type: ignore[method-assign]
 
-    def _lacking(self, keys: Iterable[str], floor: Vector, writes: bool) -> dict[PeerName, list[str]]:
-        return super()._lacking(keys, floor, False)
+    def _lacking(self, keys: Iterable[str], floor: Vector, request: type) -> dict[PeerName, list[str]]:
+        return super()._lacking(keys, floor, Get)
 
 
 class _Omitting(StoreCore):
