@@ -196,7 +196,7 @@ def test_what_was_added_meanwhile_is_kept_only_of_the_latest_keys(monkeypatch: p
 
 def test_a_store_whose_value_cannot_be_read_answers_gossip_from_before_its_deletion() -> None:
     three = Three()
-    three.take("node", Received("c1", Delete(1, "k0", 65)), Received("c1", Put(2, "k0", large(3), 65)))
+    three.take("node", Received("c1", Delete(1, "k0", 2)), Received("c1", Put(2, "k0", large(3), 2)))
     for req, key in enumerate(KEYS[1:]):
         three.take("node", Received("c1", Put(req, key, large())))
     three.disks["s3"].data.clear()

@@ -121,9 +121,7 @@ class AcknowledgesAlone(StoreCore):
 
     def __init__(self, config: Config, replica: ReplicaCore) -> None:
         super().__init__(config, replica)
-        self.safety = self.Rash(
-            replica, self.exchange, self.deltas, self._partners, self._owns, self._may_lag
-        )
+        self.safety = self.Rash(replica, self.exchange, self.deltas, self._partners, self._owns)
 
 
 class HandsOverIncompletely(StoreCore):
@@ -139,7 +137,7 @@ class ServesUnready(StoreCore):
     """Serves a part that it has not compared yet."""
 
     class Hasty(Reconciler):
-        def unready(self, key: str, request: type = object) -> list[str]:
+        def unready(self, key: str, writes: bool = False) -> list[str]:
             return []
 
     def __init__(self, config: Config, replica: ReplicaCore) -> None:

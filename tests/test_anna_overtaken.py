@@ -11,15 +11,16 @@ from msgspec.structs import replace
 from cloudburst_runtime.anna import outbox, transactions
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Answer
+from cloudburst_runtime.anna.past import origin
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Persist, Received, Send, Timer, Unwritten
+from cloudburst_runtime.effects import PeerLost, Persist, Received, Send, Timer, Unwritten
 from cloudburst_runtime.ids import NODE, HybridClock
 from cloudburst_runtime.lattices import Atomic
 from cloudburst_runtime.lattices.atomic import packed
 from cloudburst_runtime.lattices.wrap import delta, reveal
-from cloudburst_runtime.messages import Delete, Failure, Members, Ring
+from cloudburst_runtime.messages import Delete, Entry, Failure, Members, Ring
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
 
@@ -245,7 +246,7 @@ def test_a_put_that_another_owners_deletion_has_overtaken_is_still_made_again():
     assert net.in_the_end(deletion, put) == 5
 
 
-def test_two_owners_begin_different_generations_after_the_same_value():
+def test_two_deletions_begin_different_generations_after_the_same_value():
     net = Net(3)
     ahead, behind = net.client(NODE), net.client("s3")
     net.do(ahead, "write", KEY, delta("first", None, ahead, 1_000_000, "lww"))
@@ -253,6 +254,33 @@ def test_two_owners_begin_different_generations_after_the_same_value():
     assert net.delete(ahead) in net.answers
     assert net.do(ahead, "write", KEY, delta("old", None, ahead, 1_000_100, "lww")) in net.answers
     assert net.in_the_end(net.delete(behind)) is None
+
+
+@pytest.mark.parametrize("stamp", [0, 1_000_000])
+@pytest.mark.parametrize("later_us", range(0, 64, 9))
+def test_one_deletion_begins_the_same_at_two_owners(later_us, stamp):
+    """Else that of a store that has died may turn up, and end what was put after the other had answered."""
+    net = Net(3)
+    writer = net.client("s3")
+    net.do(net.client(NODE), "write", KEY, delta("old", None, "c0", stamp, "lww"))
+    net.now += later_us / 1000
+    net.slow = {("s3", NODE), ("s3", "s2")}
+    deletion = net.delete(writer)
+    net._perform(writer, net.cores[writer].handle(PeerLost("s3"), net.now))
+    net.run()
+    assert deletion in net.answers
+    assert net.in_the_end(net.put(writer, "new")) == "new"
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_value_that_was_put_again_after_a_deletion_keeps_its_name_whichever_arrives_first(order):
+    """Its stamp is before the deletion's. Else the histories of its owners would differ for good."""
+    deletion = Entry(50, None, {"s2": 1}), (50, "c2")
+    value = Entry(50, delta({"x"}, None, "c1", 40, "lww"), {"s3": 1}), (40, "c1")
+    replica = ReplicaCore(Config())
+    for entry, said in [deletion, value][::order]:
+        replica.absorb(KEY, entry, said)
+    assert [*map(origin, replica.records.versions(KEY))] == [(40, "c1")]
 
 
 def test_a_deletion_that_has_missed_a_value_is_made_again_though_the_first_answer_is_lost():
@@ -349,16 +377,53 @@ def test_an_owner_that_stays_answers_reads_while_it_compares():
     assert net.get(NODE) == "old"
 
 
-def test_one_of_two_owners_takes_puts_while_it_compares():
-    net = Net(2, others=2)
+def test_a_put_does_not_pass_a_deletion_that_its_writer_has_given_up_on():
+    net = Net(2, others=1)
     writer = net.client(NODE)
-    net.slow = {("s2", NODE)}
-    net.move([NODE, "s3"])
-    assert net.put(writer, "new") in net.answers
+    net.move([NODE, "s3"], NODE, "s3")
+    net.cores[writer].cancel(net.delete(writer))
+    put = net.put(writer, "new")
+    net.tell_ring()
+    assert net.in_the_end(put) == "new"
+
+
+def test_no_put_is_acknowledged_while_an_owner_may_take_a_deletion_by_the_old_ring():
+    net = Net(3, others=2)
+    writer, after = net.client(NODE), [NODE, "s4", "s5"]
+    net.move(after, *after)
+    put = net.put(writer, "new")
+    assert put not in net.answers
+    net.tell_ring()
+    assert net.in_the_end(put) == "new"
+
+
+def test_a_large_put_that_is_turned_away_is_asked_for_again_at_once():
+    net = Net(3, others=1)
+    writer = net.client(NODE)
+    net.slow = {("s2", NODE), ("s3", NODE)}
+    put = net.put(writer, large := bytes(2_000_000))
+    net.move(MOVED)
+    assert net.in_the_end(put) == large
+
+
+def test_a_deletion_that_is_turned_away_ends_what_it_had_missed_though_two_owners_are_left():
+    net = Net(3, others=1)
+    ahead, behind = net.client("s3"), net.client(NODE)
+    net.cores[ahead]._clock.observe(1_000_000)
+    net.slow = set(UNTOLD)
+    net.delete(ahead)
+    assert net.put(ahead, "old") in net.answers
+    deletion = net.delete(behind)
+    net.slow = {(behind, NODE)}
+    net.move([NODE, "s2"])
+    net.ring = replace(net.ring, epoch=3, former=[])
+    net.tell_ring()
+    net.wake(behind)
+    assert net.in_the_end(deletion) is None
 
 
 @pytest.mark.parametrize("after", [[NODE, "s3"], [NODE]])
-def test_but_no_deletion_while_the_other_may_acknowledge_a_put_that_changes_nothing(after):
+def test_nor_a_deletion_while_the_other_of_two_may_acknowledge_a_put_that_changes_nothing(after):
     net = Net(2, others=1)
     deleter, writer = net.client(NODE), net.client("s2")
     net.put(deleter, SMALL)

@@ -45,7 +45,7 @@ SHOWN_BY = {
     "executor-obeys-behind": 3,
     "executor-obeys-first": 154,
     "executor-yields": 414,
-    "gossip-on-any-base": 16,
+    "gossip-on-any-base": 312,
     "repair-skips-a-part": 21,
     "scheduler-rushes": 114,
     "snapshot-reverted": 20932,

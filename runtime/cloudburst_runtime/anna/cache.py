@@ -460,6 +460,8 @@ class CacheCore:
             return effects
         if message.ring.epoch < ring.epoch:  # the store has not heard: let it hear, and ask again
             return [*effects, Send(store, ring), Send(store, request.message)]
+        if isinstance(request, Change) and self._sources.serves(store, [request.message.key]):
+            return [*effects, Send(store, request.message)]  # it was turned away, as the other owners changed
         # We know of no other owner to ask, as when all have died. The next ring may not be sent here.
         return effects + self._outbox.hasten(request, now)
 

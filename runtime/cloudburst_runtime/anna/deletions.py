@@ -18,10 +18,6 @@ from cloudburst_runtime.anna.results import is_users
 from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.ids import NODE, Micros, PeerName
 
-STRIDE = 64
-"""Stores whose numbers differ by a multiple of this may begin the same generation. So many microseconds are
-less than a deletion takes to be acknowledged: what is written after that has a later stamp all the same."""
-
 
 class Deletions:
     """The deletions that the store ``name`` knows of.
@@ -36,8 +32,6 @@ class Deletions:
         Whether no other store has these keys: until `join`.
     on_forget
         Is told each key whose deletion is remembered no more.
-    may_lag
-        Whether a deletion of a key may have been acknowledged without this store.
     gathers
         Whether deletions come in any order now; then none is forgotten, until `catch_up`.
 
@@ -57,7 +51,6 @@ class Deletions:
         self.alone = True
         self.gathers = False
         self.on_forget: Callable[[str], None] = lambda key: None
-        self.may_lag: Callable[[str], bool] = lambda key: False
         self._first_generation: Micros = 0
         self._tombstones_max = tombstones_max
         self._name = name
@@ -67,13 +60,6 @@ class Deletions:
         if key in self.of:
             return self.of[key].generation
         return self.forgotten if self.alone else self._first_generation
-
-    def own(self, key: str, least: Micros) -> Micros:
-        """The first generation from there on that no other store begins: of two deletions that began the
-        same, the later would end nothing that was put after the earlier."""
-        if not self.may_lag(key):
-            return least
-        return least + ((1 if self._name == NODE else int(self._name[1:])) - least) % STRIDE
 
     def was_elsewhere_after(self, stamp: Micros, heard: Micros) -> bool:
         """Whether a key that is unknown here was deleted after some time, by what a writer has ``heard``.

@@ -151,7 +151,7 @@ class Outbox(Unanswered[Request]):
     --------
     >>> outbox = Outbox(resend_ms=1000.0)
     >>> outbox.ask(Request(1, Delete(req=5, key="k", stamp=7)), now=0.0)
-    Send(peer='node', message=Delete(req=5, key='k', stamp=7, generation=0, deps={}))
+    Send(peer='node', message=Delete(req=5, key='k', stamp=7, generation=0, deps={}, stride=1))
     >>> outbox.take_as(Reading, 5) is None, outbox.take_as(Request, 5).op
     (True, 1)
     """

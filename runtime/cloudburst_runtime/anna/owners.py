@@ -90,11 +90,7 @@ class Owners:
 
     def holders(self, key: str) -> list[PeerName]:
         """Who may have something of this key: stores that run, the current owners first, and heirs."""
-        return self.sources(self.part(key))
-
-    def part(self, key: str) -> Part:
-        """The one that a key is compared in."""
-        return key if key in self.apart else partition_of(key)
+        return self.sources(key if key in self.apart else partition_of(key))
 
     def running(self, key: str) -> set[PeerName]:
         """Those of a key's owners that run."""
@@ -169,10 +165,6 @@ class Owners:
             and all(name in _keep(circle, part) for circle in circles)
             and all(owner in self._live for owner in owners)
         )
-
-    def may_miss(self, part: Part) -> bool:
-        """Whether most of its owners may lack a write that most of its former ones have acknowledged."""
-        return max(map(len, self._kept(part))) > 2 and self.is_disputed(part)
 
     def disputed(self) -> list[Part]:
         """All parts that have to be compared."""

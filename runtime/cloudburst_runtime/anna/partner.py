@@ -91,7 +91,7 @@ class Partner:
         self.pulls = Pulls(config.resend_ms, replica.records.head, is_amid, self._doubts.among)
         self.fences = Fences()
         self.usage = Usage(config.stats_ms)
-        self.safety = Safety(replica, self.exchange, self.deltas, self._partners, self._owns, self._may_lag)
+        self.safety = Safety(replica, self.exchange, self.deltas, self._partners, self._owns)
         self._early: list[Received] = []
         self._handlers: dict[type, Callable[[PeerName, Any, Millis], Effects]] = {
             Gossip: self._on_gossip,
@@ -118,11 +118,6 @@ class Partner:
 
     def _owns(self, key: str) -> bool:
         return self.name in self._ring().of(key)
-
-    def _may_lag(self, key: str) -> bool:
-        """Whether a write of a key may have been acknowledged without this store."""
-        owners = self._ring()
-        return len(self._partners(key)) > 1 or (not owners.is_settled and owners.may_miss(owners.part(key)))
 
     def _holders(self, key: str) -> list[PeerName]:
         """The other stores that may have something of a key: its former owners, too."""

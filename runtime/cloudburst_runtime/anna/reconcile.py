@@ -23,12 +23,12 @@ from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.past import Origin
 from cloudburst_runtime.anna.repair import Question, Repair
 from cloudburst_runtime.anna.replica import ReplicaCore
-from cloudburst_runtime.anna.ring import PARTITIONS, Part
+from cloudburst_runtime.anna.ring import PARTITIONS, Part, partition_of
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.lattices.wrap import is_lost
-from cloudburst_runtime.messages import Compare, Compared, Delete, Earlier, Entry, Get, Put, Want, Wanted
+from cloudburst_runtime.messages import Compare, Compared, Earlier, Entry, Want, Wanted
 from cloudburst_runtime.unanswered import at_rest
 
 HASHED_MAX, PAUSE_MS = 150, 10.0
@@ -121,23 +121,19 @@ class Reconciler:
         arcs = (arc for arc in range(PARTITIONS) if every or owners.keep(arc)[0] == name)
         return {arc: count for arc in arcs if (count := self._arcs.count(arc))}
 
-    def unready(self, key: str, request: type = Get) -> list[PeerName]:
-        """Whom to ask about a key of ours before such a request is served."""
+    def unready(self, key: str, writes: bool = False) -> list[PeerName]:
+        """Whom to ask about a key of ours before it is read, or before somebody ``writes`` it."""
         stores: list[PeerName] = []
         owners = self._ring()
         for part in self._parts(key):
-            if (
-                not owners.has_all(self._name, part)
-                or (request is Put and owners.may_miss(part))
-                or (request is Delete and owners.is_disputed(part))
-            ):
+            if not owners.has_all(self._name, part) or (writes and owners.is_disputed(part)):
                 stores += self._repair.lacks(part)
         return stores
 
     def _parts(self, key: str) -> list[Part]:
         """The parts that a key of ours is compared in."""
-        owners = self._ring()
-        part = owners.part(key)
+        owners, arc = self._ring(), partition_of(key)
+        part: Part = key if key in owners.apart else arc
         return [part] if self._name in owners.keep(part) else []
 
     def _ring(self) -> Owners:

@@ -109,12 +109,12 @@ class Records:
         """When the last of all keys was written or deleted, by its writer's clock; looks at each."""
         return max((each.stamp for kept in (self.live, self.deleted) for each in kept.values()), default=0)
 
-    def next_generation(self, key: str, stamp: Micros) -> Micros:
+    def next_generation(self, key: str, stamp: Micros, stride: int) -> Micros:
         """What a deletion begins: later than the plain value that it ends, whatever its clock says."""
-        live = self.live.get(key)
+        live, least = self.live.get(key), max(stamp, self.generation(key) + 1)
         if live is not None and live.lattice is not None and type_of(live.lattice) in PLAIN:
-            stamp = max(stamp, live.stamp + 1)
-        return self.deletions.own(key, max(stamp, self.generation(key) + 1))
+            least = max(least, live.stamp + 1)
+        return least + (stamp - least) % stride
 
     def is_deleted_after(self, key: str, stamp: Micros, heard: Micros) -> bool:
         """Whether a key was deleted after some time, by what is known here and a writer has ``heard``."""
@@ -270,7 +270,9 @@ class Records:
                     said = origin(before)
                 elif before.generation == theirs.generation and entry.version != (full or theirs.version):
                     beside = [] if full else self._met_by(theirs, said)
-                    said = max(said, origin(before))
+                    # A put that was made again is stamped before the deletion that began its generation.
+                    sides = (theirs.lattice is not None, said), (before.lattice is not None, origin(before))
+                    said = max(sides)[1]
         others = {self.name: 0, **entry.version}
         lattice = None if entry.lattice is None else compact(entry.lattice)
         said = said if type(lattice) is not LWW else past.said(lattice, said)

@@ -398,7 +398,7 @@ class ReplicaCore:
             self._check(delete.key, delete.stamp)
         except InvalidName as error:
             return [_failed(peer, delete.req, error)]
-        generation = self.records.next_generation(delete.key, delete.stamp)
+        generation = self.records.next_generation(delete.key, delete.stamp, delete.stride)
         state.deleted[delete.req] = generation
         if len(state.deleted) > DELETES_KEPT_MAX:
             state.deleted.popitem(last=False)

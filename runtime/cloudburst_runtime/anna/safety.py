@@ -50,8 +50,6 @@ class Safety:
         The other owners of a key.
     owns
         Whether this store is one.
-    may_lag
-        Whether a write of it may have been acknowledged without this store.
     """
 
     def __init__(
@@ -61,15 +59,15 @@ class Safety:
         deltas: Deltas,
         partners: Callable[[str], tuple[PeerName, ...]],
         owns: Callable[[str], bool],
-        may_lag: Callable[[str], bool],
     ) -> None:
         self._replica = replica
         self._exchange = exchange
         self._deltas = deltas
         self._partners = partners
         self._owns = owns
-        self._may_lag = may_lag
         self._withheld = Withheld()
+        self._turned_away: set[tuple[PeerName, int]] = set()
+        """The deletions that are to come here again, by their senders and numbers."""
 
     def tell_anew(self, ring: Ring, is_unsure: Callable[[str], bool]) -> Effects:
         """Keys have other owners, who have none of what is kept back; give out what needs none any more.
@@ -89,6 +87,8 @@ class Safety:
             reply = kept.send.message
             if isinstance(reply, PutReply) and (kept.deletes or not kept.ended_by):
                 effects.append(Send(kept.send.peer, Elsewhere(reply.req, ring)))
+                if kept.deletes and self._owns(key):
+                    self._turned_away.add((kept.send.peer, reply.req))
             else:
                 self._withheld.add(kept)
         return effects
@@ -129,11 +129,10 @@ class Safety:
         """Keep back whatever shows the last change of one of the keys, until that is safe."""
         shows = self._unsafe(keys)
         if not shows:
-            if type(write) is Delete and self._may_lag(write.key):  # it comes again, after no answer
-                for send in (
-                    each for each in effects if type(each) is Send and is_merged(write, each.message)
-                ):
-                    self._tell_of_deletion(write.key, Kept(send, shows, deletes=True))
+            if type(write) is Delete and (self._turned_away or len(self._partners(write.key)) > 1):
+                for effect in effects:  # it may have come before, and have missed a value then
+                    if type(effect) is Send and is_merged(write, effect.message):
+                        self._tell_of_deletion(write.key, Kept(effect, shows, deletes=True))
             return effects
         out: Effects = []
         for effect in effects:
@@ -189,11 +188,15 @@ class Safety:
         value: where there is a third owner, that may have been acknowledged without this one."""
         reply = kept.send.message
         if isinstance(reply, PutReply):
+            may_lag = len(self._partners(key)) > 1
+            if kept.deletes and (asked := (kept.send.peer, reply.req)) in self._turned_away:
+                self._turned_away.remove(asked)
+                may_lag = True
             record = self._replica.records.find(key)
             if record is not None and record.generation > max(reply.generation, kept.ended_by):
                 reply.generation = record.generation
                 has_missed = kept.deletes and record.lattice is not None
-                reply.outdated = has_missed and self._may_lag(key)
+                reply.outdated = has_missed and may_lag
 
 
 def _travelling(record: Stored, afar: bool) -> int:

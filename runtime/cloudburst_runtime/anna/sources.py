@@ -86,6 +86,10 @@ class Sources:
             groups.setdefault(self.store_of(key), []).append(key)
         return groups
 
+    def owners(self, key: str) -> tuple[PeerName, ...]:
+        """Who keeps a key."""
+        return (NODE,) if self._circle is None else self._circle.owners(key)
+
     def serves(self, store: PeerName, keys: Iterable[str]) -> bool:
         """Whether this store may be asked about all of these keys."""
         if store in self._gone:

@@ -17,12 +17,11 @@ the key from the stores concerned before it answers. So it does before it takes 
 changes, to a set or a counter say: else it would show that without an earlier one of the same session.
 
 *Changes of the ring.* An owner compares each part that has changed hands, or lost an owner, with all of its
-sources, former owners among them (`reconcile`); until then it pulls what it is asked for, unless it was
-an owner all along. Majorities of two rings need not overlap: so of three owners or more each pulls for a
-put, and what waits for its majority when the owners change is asked for again. For a deletion any owner
-pulls, and the sources answer only when they have the ring: they take no put by the old one any more. When
-every store has compared everything, the node settles the ring, and who keeps a part no longer drops it. What
-changes while the ring is settled is compared once more some time later.
+sources, former owners among them (`reconcile`); until then it pulls what it is asked for; if it was an
+owner all along, only for writes. Majorities of two rings need not overlap: so for a write the sources answer
+only when they have the ring, and take none by the old one any more; and what waits for its majority when the
+owners change is asked for again. When every store has compared everything, the node settles the ring, and who
+keeps a part no longer drops it. What changes while the ring is settled is compared once more some time later.
 
 *A value that cannot be read* is pulled from the other stores before its key is served again, and compared
 with them in any case (`doubts`).
@@ -245,7 +244,6 @@ class StoreCore(Surveyor):
     def _on_ring(self, peer: PeerName, ring: Ring, now: Millis) -> Effects:
         if self.owners is None:
             self.replica.records.deletions.join(ring.forgotten)
-            self.replica.records.deletions.may_lag = self._may_lag
             self.replica.deltas = self.deltas
             self.reconciler.index()
         elif ring.epoch <= self.owners.epoch:
@@ -304,12 +302,13 @@ class StoreCore(Surveyor):
                 return [Send(peer, Elsewhere(message.req, owners.ring))]
         if owners.has_absent and self._is_absent(Received(peer, message), keys, now):
             return []
-        lacking = self._lacking(keys, self._floor_of(message), type(message))
+        writes = type(message) is not Get
+        lacking = self._lacking(keys, self._floor_of(message), writes)
         attempt = message.attempt if type(message) is Put and message.once else 0
         if attempt:
             lacking |= dict.fromkeys(self._holders(keys[0]), keys)
         if lacking:
-            is_fenced = type(message) is Delete or (type(message) is Put and message.once)
+            is_fenced = (writes and self.reconciler.handover) or (type(message) is Put and message.once)
             epoch = owners.epoch if is_fenced else 0
             return self.pulls.begin(Received(peer, message), lacking, now, epoch, attempt)
         return self._serve(peer, message, now)
@@ -323,7 +322,7 @@ class StoreCore(Surveyor):
             return message.deps if adds_up(message.lattice) else {}
         return message.floor if type(message) is Get else {}
 
-    def _lacking(self, keys: Iterable[str], floor: Vector, request: type) -> dict[PeerName, list[str]]:
+    def _lacking(self, keys: Iterable[str], floor: Vector, writes: bool) -> dict[PeerName, list[str]]:
         """Whom to ask about which of the keys before they may be served."""
         lacking: dict[PeerName, list[str]] = {}
         unseen = [store for store, number in floor.items() if self._is_behind(store, number)]
@@ -333,7 +332,7 @@ class StoreCore(Surveyor):
         for key in keys:
             stores = dict.fromkeys(unseen)
             if handover:
-                stores.update(dict.fromkeys(self.reconciler.unready(key, request)))
+                stores.update(dict.fromkeys(self.reconciler.unready(key, writes)))
             if key in self._doubts.of:
                 stores.update(dict.fromkeys(self._holders(key)))
             for store in stores:

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from typing import NamedTuple
+from zlib import crc32
 
 from cloudburst_runtime.anna.capacity import Capacity
 from cloudburst_runtime.anna.dots import Dots
@@ -27,6 +28,11 @@ from cloudburst_runtime.lattices.wrap import dotted, is_causal_draft, is_shared,
 from cloudburst_runtime.messages import Delete, Entry, Failure, Put, PutReply
 from cloudburst_runtime.shared import LOST
 from cloudburst_runtime.vectors import Vector
+
+STRIDE = 64
+"""Of three owners, one may take a deletion without knowing of the last, and make the same generation of the
+value before both: then it ends nothing that was put between them. So each has a remainder by this, as if by
+chance, and the same at any store. So many microseconds are less than a deletion takes to be acknowledged."""
 
 
 class _Wish(NamedTuple):
@@ -69,6 +75,7 @@ class Writes:
         subscription: Subscription,
         numbers_bytes_max: int,
     ) -> None:
+        self._name = name
         self._clock = clock
         self._next_req = next_req
         self._shelf = shelf
@@ -108,6 +115,9 @@ class Writes:
     def delete(self, op: int, key: str, deps: Vector, now: Millis) -> list[Effect]:
         """Delete a key, in the generation that is known."""
         delete = Delete(self._next_req(), key, self._clock.tick(now), self._generation(key), deps)
+        if len(self._sources.owners(key)) > 2:
+            delete.stamp += (crc32(f"{self._name} {delete.req}".encode()) - delete.stamp) % STRIDE
+            delete.stride = STRIDE
         return self.send(Change(op, delete), now)
 
     def add(

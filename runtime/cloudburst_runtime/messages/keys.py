@@ -142,7 +142,8 @@ class GetReply(Wire, tag=43):
 class Delete(Wire, tag=44):
     """Delete a key: ``stamp`` becomes its generation. ``generation``: the latest that its sender knows of.
 
-    ``deps``: as of a `Put`, for whoever misses the key from now on.
+    ``deps``: as of a `Put`, for whoever misses the key from now on. ``stride``: if the key's generation has
+    to be later than the stamp, it is so by a multiple of this.
     """
 
     req: int
@@ -150,6 +151,7 @@ class Delete(Wire, tag=44):
     stamp: Micros
     generation: Micros = 0
     deps: Vector = {}
+    stride: int = 1
 
 
 class Keys(Wire, tag=45):

@@ -184,8 +184,8 @@ class _Confident(StoreCore):
         super().__init__(*args)
         self.safety._turn_away = lambda key, ring: []  # type: ignore[method-assign]
 
-    def _lacking(self, keys: Iterable[str], floor: Vector, request: type) -> dict[PeerName, list[str]]:
-        return super()._lacking(keys, floor, Get)
+    def _lacking(self, keys: Iterable[str], floor: Vector, writes: bool) -> dict[PeerName, list[str]]:
+        return super()._lacking(keys, floor, False)
 
 
 class _Omitting(StoreCore):
