@@ -20,7 +20,7 @@ from cloudburst_runtime.ids import NODE, HybridClock
 from cloudburst_runtime.lattices import Atomic
 from cloudburst_runtime.lattices.atomic import packed
 from cloudburst_runtime.lattices.wrap import delta, reveal
-from cloudburst_runtime.messages import Delete, Entry, Failure, Members, Ring
+from cloudburst_runtime.messages import Delete, Entry, Failure, Members, Pulled, Ring
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
 
@@ -487,3 +487,46 @@ def test_a_cache_that_has_missed_an_update_shows_no_value_whose_deletion_is_forg
     net.tell_ring()
     net.heal()
     assert net.answers[net.do("e1", "read", [KEY], {NODE: replica.seq})][0].lattice is None
+
+
+@pytest.mark.parametrize("puts_last", [True, False])
+def test_a_write_does_not_pass_one_that_still_pulls_when_the_part_has_been_compared(puts_last):
+    net = Net(2, others=1)
+    writer = net.client(NODE)
+    net.slow = {("s2", NODE)}
+    net.move([NODE, "s3"])
+    net.cores[writer].cancel(net.delete(writer) if puts_last else net.put(writer, "first"))
+    while net.cores[NODE].reconciler.unready(KEY, writes=True):
+        pulled = [each for each in net.wire if type(unpack(each[2])) is Pulled]
+        net.wire, net.slow = [each for each in net.wire if each not in pulled], set()
+        net.run()
+        net.wire, net.slow = pulled, {("s2", NODE)}
+    last = net.put(writer, "last") if puts_last else net.delete(writer)
+    assert net.in_the_end(last) == ("last" if puts_last else None)
+
+
+def test_an_owner_that_stays_does_not_wait_for_one_that_never_had_the_key():
+    net = Net(2, others=1)
+    writer = net.client(NODE)
+    net.slow = {(NODE, "s3"), ("s3", NODE)}
+    net.ring = replace(
+        net.ring, epoch=2, current=Members(net.ring.live, {KEY: 3}), former=[Members(net.stores)]
+    )
+    net.tell_ring()
+    assert net.put(writer, "new") in net.answers
+
+
+def test_gossip_that_has_waited_for_its_ring_is_not_acknowledged_when_the_disk_refuses_it():
+    net = Net(2)
+    writer, store = net.client(NODE), net.cores["s2"]
+    net.ring = replace(net.ring, epoch=2)
+    net.tell_ring(NODE)
+    put = net.put(writer, {"first"})
+    store.replica.keeper._durable = True
+    ring = Received(NODE, net.ring)
+    persists = [each for each in store.handle(ring, net.now) if type(each) is Persist]
+    store.handle(Unwritten(ring, persists, Failure("StorageError", "full")), net.now)
+    other = next(key for key in map(str, count()) if net.cores[writer].store_of(key) == NODE)
+    net.do(writer, "write", other, delta(1, None, writer, 1, "lww"))
+    assert KEY not in store.replica.records.live
+    assert put not in net.answers

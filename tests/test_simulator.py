@@ -155,6 +155,7 @@ LEVEL_REGRESSIONS = (
     ("lww/contested/moving", 117),  # a deletion missed a value while its key changed hands
     ("dsc/contested/moving", 7007),  # two owners began the same generation, and the later ended nothing
     ("lww/contested/ambush", 7103),  # the same
+    ("dsc/deleting/abroad/full", 9523),  # gossip that came before its ring was refused, and acknowledged
 )
 
 

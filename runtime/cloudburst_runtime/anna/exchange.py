@@ -204,11 +204,11 @@ class Exchange:
         self._into[store].taken = gossip.told.number
         self.promise(store, gossip.told)
 
-    def untake(self, store: PeerName, gossip: Gossip) -> None:
-        """What was merged has been taken back: nothing is sure but that it will be sent again."""
+    def untake(self, store: PeerName, number: int) -> None:
+        """What that message brought was taken back: nothing is sure but that it will be sent again."""
         incoming = self._into.get(store)
         if incoming is not None:
-            incoming.taken = min(incoming.taken, gossip.told.number - 1)
+            incoming.taken = min(incoming.taken, number - 1)
             incoming.informed = 0
 
     def taken(self, store: PeerName) -> int:

@@ -166,6 +166,10 @@ class Owners:
             and all(owner in self._live for owner in owners)
         )
 
+    def former(self, part: Part) -> set[PeerName]:
+        """Who has kept a part by the memberships that are being replaced."""
+        return set(chain(*self._kept(part)[1:]))
+
     def disputed(self) -> list[Part]:
         """All parts that have to be compared."""
         arcs: Iterable[int] = range(PARTITIONS)

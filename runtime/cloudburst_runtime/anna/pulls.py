@@ -78,6 +78,8 @@ class Pulls:
         self._req = 0
         self._asked: Unanswered[_Asked] = Unanswered(resend_ms, is_amid)
         self._waiting: dict[tuple[PeerName, int], _Waiting] = {}
+        self._writing: dict[tuple[PeerName, str], _Waiting] = {}
+        """By writer and key, the latest write that waits for stores to have a ring."""
 
     # ------------------------------------------------------------ asking
 
@@ -94,7 +96,16 @@ class Pulls:
         for store, keys in lacking.items():
             has = {key: entry for key in keys if (entry := self._head(key)) is not None}
             asks[store] = Pull(0, keys, epoch=epoch, attempt=attempt, has=has)
-        return self._begin(event, asks, now)
+        sends = self._begin(event, asks, now)
+        if sends and epoch:
+            write: Any = event.message
+            self._writing[event.peer, write.key] = self._waiting[event.peer, write.req]
+        return sends
+
+    def before(self, peer: PeerName, key: str) -> list[PeerName]:
+        """Who was asked for a write that still waits: a later one that asks them too does not pass it."""
+        waiting = self._writing.get((peer, key))
+        return [] if waiting is None else [*waiting.asked]
 
     def poll(self, event: Received, key: str, stores: tuple[PeerName, ...], now: Millis) -> list[Send]:
         """The same for one key, until so many have answered that they are a majority with this store."""
@@ -181,6 +192,8 @@ class Pulls:
         for req in waiting.asked.values():
             self._asked.take(req)
         event = waiting.event
+        if self._writing.get(written := (event.peer, getattr(event.message, "key", ""))) is waiting:
+            del self._writing[written]
         del self._waiting[event.peer, event.message.req]  # type: ignore[union-attr]
         return event
 
@@ -202,6 +215,7 @@ class Pulls:
         events = [waiting.event for waiting in self._waiting.values()]
         self._asked.open.clear()
         self._waiting.clear()
+        self._writing.clear()
         return events
 
 

@@ -126,8 +126,10 @@ class Reconciler:
         stores: list[PeerName] = []
         owners = self._ring()
         for part in self._parts(key):
-            if not owners.has_all(self._name, part) or (writes and owners.is_disputed(part)):
+            if not owners.has_all(self._name, part):
                 stores += self._repair.lacks(part)
+            elif writes and owners.is_disputed(part):
+                stores += filter(owners.former(part).__contains__, self._repair.lacks(part))
         return stores
 
     def _parts(self, key: str) -> list[Part]:

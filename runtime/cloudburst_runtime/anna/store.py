@@ -74,6 +74,9 @@ from cloudburst_runtime.vectors import Vector
 Request = Put | Delete | Get
 Stores = tuple[PeerName, ...]
 
+RINGS_MAX = 64
+"""Fewer come while one transaction is written."""
+
 ROUTINE = frozenset((Put, Delete, Get, Gossip, Heard, Pull, Pulled))
 """Messages that make nothing due sooner than the shortest of a store's intervals from now."""
 
@@ -110,6 +113,8 @@ class StoreCore(Surveyor):
         self._elastic = config.stores_max > 1
         self._counted: tuple[tuple[int, int, int], dict[int, int]] = ((0, 0, 0), {})
         """Ring, changes and keys when the arcs' keys were counted last, and how many those were."""
+        self._taken_with: dict[int, list[tuple[PeerName, int]]] = {}
+        """By epoch, the gossip that had waited for that ring: it is written together with it, or refused."""
         self._armed: Millis | None = None
         self._soonest_ms = min(config.resend_ms, config.away_ms, config.anti_entropy_ms, config.stats_ms)
         """The shortest interval of all that `_first_due` asks."""
@@ -205,7 +210,10 @@ class StoreCore(Surveyor):
         asked = event.event
         if isinstance(asked, Received) and self._is_store(asked.peer):
             if isinstance(asked.message, Gossip):
-                self.exchange.untake(asked.peer, asked.message)
+                self.exchange.untake(asked.peer, asked.message.told.number)
+            elif isinstance(asked.message, Ring):
+                for store, number in self._taken_with.pop(asked.message.epoch, ()):
+                    self.exchange.untake(store, number)
             self.reconciler.begin_again(now)
             for change in changes_in(event.persists):
                 self.reconciler.note(change.key, now)
@@ -282,6 +290,10 @@ class StoreCore(Surveyor):
     def _again(self, now: Millis) -> Effects:
         """What waits for other stores, or came too early, is taken anew: the ring may say otherwise now."""
         early, self._early = self._early, []
+        if told := [(each.peer, each.message.told.number) for each in early if type(each.message) is Gossip]:
+            self._taken_with[self._ring().epoch] = told
+            if len(self._taken_with) > RINGS_MAX:
+                del self._taken_with[min(self._taken_with)]
         effects: Effects = []
         for event in [*self.pulls.clear(), *self.absent.clear(), *early]:
             handler = self._handlers.get(type(event.message))
@@ -304,11 +316,13 @@ class StoreCore(Surveyor):
             return []
         writes = type(message) is not Get
         lacking = self._lacking(keys, self._floor_of(message), writes)
+        if writes and not owners.is_settled:
+            lacking |= dict.fromkeys(self.pulls.before(peer, keys[0]), keys)
         attempt = message.attempt if type(message) is Put and message.once else 0
         if attempt:
             lacking |= dict.fromkeys(self._holders(keys[0]), keys)
         if lacking:
-            is_fenced = (writes and self.reconciler.handover) or (type(message) is Put and message.once)
+            is_fenced = (writes and not owners.is_settled) or (type(message) is Put and message.once)
             epoch = owners.epoch if is_fenced else 0
             return self.pulls.begin(Received(peer, message), lacking, now, epoch, attempt)
         return self._serve(peer, message, now)
