@@ -276,9 +276,8 @@ class StoreCore(Surveyor):
         owners = self._ring()
         if owners.is_settled and not self._owns(key):  # what they tell of it is not merged
             return True
-        return max(len(before.of(key)), len(owners.of(key))) > 2 and before.running(key) != owners.running(
-            key
-        )
+        copies = max(len(before.of(key)), len(owners.of(key)))
+        return copies > 2 and before.running(key) != owners.running(key)
 
     def _send_away(self) -> Effects:
         """Reads that wait here for keys that others keep now."""
