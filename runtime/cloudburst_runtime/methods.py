@@ -18,9 +18,7 @@ from collections.abc import Callable, Iterator
 from types import FunctionType, MethodType
 from typing import Any, NamedTuple
 
-from cloudpickle.cloudpickle import _extract_code_globals
-
-from . import inplace
+from . import inplace, reads
 from .definitions import Definition, as_argument
 from .makeup import travels_by_name
 
@@ -67,7 +65,7 @@ class Named(NamedTuple):
     way: Way = None
 
     def __reduce__(self) -> Any:
-        return function_in, (self.cls, self.name, as_argument(self.alone), *filter(None, [self.way]))
+        return function_in, (self.cls, self.name, as_argument(self.alone), self.way)
 
 
 def named(function: Any, cls: type, known: Definition, dumps: Callable[[object], bytes]) -> Named | None:
@@ -105,8 +103,8 @@ def _near(cls: type) -> Iterator[tuple[str, Way, Any]]:
             yield name, ("__defaults__", at), default
         for keyword, default in (method.__kwdefaults__ or {}).items():
             yield name, ("__kwdefaults__", keyword), default
-        for variable in _extract_code_globals(method.__code__):
-            yield name, ("__globals__", variable), method.__globals__.get(variable)
+        for variable, value in reads.globals_named(method).items():
+            yield name, ("__globals__", variable), value
 
 
 def function_in(cls: type, name: str, alone: bytes | memoryview, way: Way = None) -> Any:

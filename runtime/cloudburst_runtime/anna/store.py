@@ -315,13 +315,14 @@ class StoreCore(Surveyor):
             return []
         writes = type(message) is not Get
         lacking = self._lacking(keys, self._floor_of(message), writes)
-        if writes and not owners.is_settled:
+        writes_unsettled = writes and not owners.is_settled
+        if writes_unsettled:
             lacking |= dict.fromkeys(self.pulls.before(peer, keys[0]), keys)
         attempt = message.attempt if type(message) is Put and message.once else 0
         if attempt:
             lacking |= dict.fromkeys(self._holders(keys[0]), keys)
         if lacking:
-            is_fenced = (writes and not owners.is_settled) or (type(message) is Put and message.once)
+            is_fenced = writes_unsettled or (type(message) is Put and message.once)
             epoch = owners.epoch if is_fenced else 0
             return self.pulls.begin(Received(peer, message), lacking, now, epoch, attempt)
         return self._serve(peer, message, now)

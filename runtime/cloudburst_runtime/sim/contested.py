@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from cloudburst_runtime.levels import CAUSAL
 from cloudburst_runtime.sim import executions
 from cloudburst_runtime.sim.consistency.deletions import misplaced
 from cloudburst_runtime.sim.visits import SHAPES, Visitor, size
@@ -56,8 +55,6 @@ def _one(keys: Sequence[str], visitor: Visitor) -> None:
 
 def _step(visitor: Visitor, keys: Sequence[str]) -> list[str | None]:
     pick, key = visitor.random.random(), visitor.random.choice(keys)
-    if pick < 0.35:
-        return ["put", key, visitor.unique()]
-    if pick < 0.5:
+    if 0.35 <= pick < 0.5:
         return ["delete", key, None]
-    return ["siblings" if visitor.level in CAUSAL else "get", key, None]
+    return executions.step(visitor, key, write=pick < 0.35)

@@ -151,10 +151,11 @@ def script(visitor: Visitor, keys: Sequence[str] = KEYS) -> Script:
     """What one function is to read and write."""
     random = visitor.random
     steps = random.choice((0, 1, 2, 2, 3))
-    return [_step(visitor, random.choice(keys), random.random() < 0.35) for _ in range(steps)]
+    return [step(visitor, random.choice(keys), random.random() < 0.35) for _ in range(steps)]
 
 
-def _step(visitor: Visitor, key: str, write: bool) -> list[str | None]:
+def step(visitor: Visitor, key: str, write: bool) -> list[str | None]:
+    """A put of a new value, or a read as the level wants it."""
     if write:
         return ["put", key, visitor.unique()]
     return ["siblings" if visitor.level in CAUSAL else "get", key, None]
