@@ -66,9 +66,9 @@ class Net:
             self._perform(name, self.cores[name].handle(Received(NODE, self.ring), self.now))
         self.run()
 
-    def wake(self, client: str) -> None:
-        """A moment passes, far less than it takes until a request is sent again for want of an answer."""
-        self.now += 2 * outbox.SOON_MS
+    def resend(self, client: str) -> None:
+        """So much time passes that it asks again for want of an answer."""
+        self.now += Config().resend_ms
         self._perform(client, self.cores[client].handle(Timer(outbox.TIMER), self.now))
         self.run()
 
@@ -202,13 +202,18 @@ def test_a_put_and_a_deletion_are_not_acknowledged_by_owners_that_know_nothing_o
     assert net.in_the_end(net.put(net.client("s3"), "new")) == "new"
 
 
+def delete_and_put_ahead(net: Net, client: str) -> None:
+    """The key is ``"old"``, in a generation that is later than what the other clients' clocks say."""
+    net.cores[client]._clock.observe(1_000_000)
+    net.delete(client)
+    assert net.put(client, "old") in net.answers
+
+
 def test_a_deletion_at_an_owner_that_is_behind_ends_what_was_acknowledged_before():
     net = Net(3)
     ahead, behind = net.client(NODE), net.client("s3")
-    net.cores[ahead]._clock.observe(1_000_000)
     net.slow = {(NODE, "s3"), ("s2", "s3")}
-    net.delete(ahead)
-    assert net.put(ahead, "old") in net.answers
+    delete_and_put_ahead(net, ahead)
     assert net.in_the_end(net.delete(behind)) is None
 
 
@@ -286,16 +291,13 @@ def test_a_value_that_was_put_again_after_a_deletion_keeps_its_name_whichever_ar
 def test_a_deletion_that_has_missed_a_value_is_made_again_though_the_first_answer_is_lost():
     net = Net(3)
     ahead, behind = net.client(NODE), net.client("s3")
-    net.cores[ahead]._clock.observe(1_000_000)
     net.slow = {(NODE, "s3"), ("s2", "s3")}
-    net.delete(ahead)
-    net.put(ahead, "old")
+    delete_and_put_ahead(net, ahead)
     deletion = net.delete(behind)
     net.slow = {("s3", behind)}
     net.run()
     net.wire.clear()
-    net.now += Config().resend_ms
-    net.wake(behind)
+    net.resend(behind)
     assert net.in_the_end(deletion) is None
 
 
@@ -322,7 +324,6 @@ def test_so_does_one_that_waited_when_the_ring_came():
     assert net.delete(deleter) in net.answers
     put = net.put(writer, "new")
     net.move(MOVED)
-    net.wake(writer)
     assert net.in_the_end(put) == "new"
 
 
@@ -330,13 +331,10 @@ def test_so_does_one_that_waited_when_the_ring_came():
 def test_a_deletion_by_the_new_ring_ends_a_put_by_the_old(is_waiting):
     net = Net(3, others=1)
     ahead, behind = net.client("s3"), net.client(NODE)
-    net.cores[ahead]._clock.observe(1_000_000)
     net.slow = set(UNTOLD)
-    net.delete(ahead)
-    assert net.put(ahead, "old") in net.answers
+    delete_and_put_ahead(net, ahead)
     deletions = [net.delete(behind)] if is_waiting else []
     net.move(MOVED)
-    net.wake(behind)
     assert net.in_the_end(*(deletions or [net.delete(behind)])) is None
 
 
@@ -409,16 +407,13 @@ def test_a_large_put_that_is_turned_away_is_asked_for_again_at_once():
 def test_a_deletion_that_is_turned_away_ends_what_it_had_missed_though_two_owners_are_left():
     net = Net(3, others=1)
     ahead, behind = net.client("s3"), net.client(NODE)
-    net.cores[ahead]._clock.observe(1_000_000)
     net.slow = set(UNTOLD)
-    net.delete(ahead)
-    assert net.put(ahead, "old") in net.answers
+    delete_and_put_ahead(net, ahead)
     deletion = net.delete(behind)
     net.slow = {(behind, NODE)}
     net.move([NODE, "s2"])
     net.ring = replace(net.ring, epoch=3, former=[])
     net.tell_ring()
-    net.wake(behind)
     assert net.in_the_end(deletion) is None
 
 
@@ -453,7 +448,6 @@ def test_a_deletion_that_is_turned_away_does_not_end_a_put_that_has_followed_it(
     assert net.get("s2") is None
     assert net.put(writer, "new") in net.answers
     net.move(MOVED)
-    net.wake(deleter)
     assert net.in_the_end(deletion) == "new"
 
 
@@ -461,14 +455,11 @@ def test_a_deletion_that_is_turned_away_does_not_end_a_put_that_has_followed_it(
 def test_the_first_of_two_deletions_that_wait_is_turned_away_too(after):
     net = Net(3, others=1)
     ahead, first, second = net.client("s3"), net.client(NODE), net.client(NODE)
-    net.cores[ahead]._clock.observe(1_000_000)
     net.slow = set(UNTOLD)
-    net.delete(ahead)
-    assert net.put(ahead, "old") in net.answers
+    delete_and_put_ahead(net, ahead)
     deletion = net.delete(first)
     net.cores[second].cancel(net.delete(second))
     net.move(after)
-    net.wake(first)
     assert net.in_the_end(deletion) is None
 
 

@@ -55,7 +55,7 @@ SHOWN_BY = {
     "store-hides-a-deletion": 8,
     "store-lists-the-deleted": 14,
     "store-reads-behind": 34,
-    "store-trusts-one-ring": 596,
+    "store-trusts-one-ring": 20,
     "store-waits-for-nobody": 8,
     "types-drop-one": 9,
 }
