@@ -83,6 +83,31 @@ def test_calls_that_only_wait_have_a_model_loaded_by_a_few_executors_at_a_time()
         assert len(loaded) <= 2 + cores * (1 + time.monotonic() - began)
 
 
+def test_a_load_counts_also_while_the_call_that_had_it_is_held_up_at_its_very_end():
+    """A crowded machine may hold it up anywhere. Here it is a result that is slow to free."""
+
+    class Scratch:
+        def __reduce__(self):
+            return int, (os.getpid(),)
+
+        def __del__(self):
+            time.sleep(0.3)
+
+    @cb.function
+    class Patient:
+        def __init__(self):
+            time.sleep(1)
+
+        def run(self, x):
+            return Scratch()
+
+    cores = os.cpu_count() or 1
+    with cb.up(executors=2):
+        began = time.monotonic()
+        loaded = set(cb.gather(Patient.map(range(40)), timeout=LIMIT))
+        assert len(loaded) <= 2 + cores * (1 + time.monotonic() - began)
+
+
 def test_more_functions_than_before_may_wait_for_each_other():
     with cb.up(executors=2):
         meeting = cb.function(meet)

@@ -159,6 +159,7 @@ class Sandbox:
         self.on_unloaded: Callable[[int], None] = lambda shared_bytes: None
         self.load_ms = 0.0
         """How long it took to load the function of the task that runs."""
+        self._last_load: dict[TaskId, float] = {}
         self._asyncio: asyncio.AbstractEventLoop | None = None
         self._cleans_until = 0.0
         os.register_at_fork(after_in_child=self._after_fork)
@@ -247,6 +248,10 @@ class Sandbox:
         self.library._task = self.witnessing._task = None
         figures.take()
         return Outcome(None, failure, started, started, *self.streams.take(), load_ms=self._take_load())
+
+    def load_ms_of(self, running: list[Task]) -> float:
+        """`load_ms`, also once an outcome has it: another thread may ask before the core has heard."""
+        return self.load_ms or (self._last_load.get(running[0].id, 0.0) if running else 0.0)
 
     def _take_load(self) -> float:
         load_ms, self.load_ms = self.load_ms, 0.0
@@ -551,11 +556,12 @@ class Sandbox:
             failure, ended = failures.failure_of(error, function.name, OWN_FILES), monotonic() * 1000.0
             self._setbacks[key] = setbacks.after(setback, self.tasks[0], failure, began, ended)
             raise
+        else:
+            if (took_ms := monotonic() * 1000.0 - began) >= LOAD_MS_MIN:
+                self.load_ms, self._last_load = took_ms, {self.tasks[0].id: took_ms}
         finally:
             self.loaded_at, self.loading = monotonic() * 1000.0, False
         self._setbacks.pop(key, None)
-        if (took_ms := self.loaded_at - began) >= LOAD_MS_MIN:
-            self.load_ms = took_ms
         return loaded
 
     def _load(self, function: FunctionSpec) -> Loaded:

@@ -622,7 +622,8 @@ class ExecutorProcess:
         polls = self._polls.rate(looks, self._told, hits, started_ms())
         looks += hits + sum(client.requests.looks for client in list(inplace.clients))
         looking, self._looks_known = looks != self._looks_known, looks
-        share, loading, load_ms = self._usage.share(), self.sandbox.loading, self.sandbox.load_ms
+        share, loading = self._usage.share(), self.sandbox.loading
+        load_ms = self.sandbox.load_ms_of(self.core.running)
         calling, called, keys = self._calling.has_calls(), self._calling.called(), self._polls.keys()
         ago_ms = 0.0 if loading else now_ms() - max(self.sandbox.loaded_at, self._imports.last_at)
         measured = Measured(share, calling, looking, loading, places(), load_ms, polls, keys, called, ago_ms)
