@@ -10,12 +10,14 @@ from msgspec.structs import replace
 
 from cloudburst_runtime.anna import outbox, transactions
 from cloudburst_runtime.anna.cache import CacheCore
+from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.outbox import Answer
 from cloudburst_runtime.anna.past import origin
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Persist, Received, Send, Timer, Unwritten
+from cloudburst_runtime.errors import StorageFull
 from cloudburst_runtime.ids import NODE, HybridClock
 from cloudburst_runtime.lattices import Atomic
 from cloudburst_runtime.lattices.atomic import packed
@@ -521,3 +523,24 @@ def test_gossip_that_has_waited_for_its_ring_is_not_acknowledged_when_the_disk_r
     net.do(writer, "write", other, delta(1, None, writer, 1, "lww"))
     assert KEY not in store.replica.records.live
     assert put not in net.answers
+
+
+class FullDisk:
+    def write(self, changes: Any, beyond: bool = False) -> None:
+        raise StorageFull("no room")
+
+
+@pytest.mark.parametrize("copies", [1, 2, 3])
+def test_puts_that_wait_for_a_handover_are_refused_by_a_full_disk_as_others_are(copies):
+    net = Net(copies, others=1)
+    new = net.ring.live[-1]
+    net.put(net.client(NODE), {"old"})
+    store = net.cores[new]
+    net.cores[new], store.replica.keeper._durable = Journal(store, FullDisk()), True
+    net.slow = {(name, new) for name in net.stores}
+    net.move([*net.stores[1:], new])
+    puts = [net.put(net.client(new), {word}) for word in ("one", "two")]
+    net.heal()
+    assert [getattr(net.answers.get(put), "kind", None) for put in puts] == ["StorageFull"] * 2
+    net.cores[new], store.replica.keeper._durable = store, False
+    assert net.get(new) == {"old"}

@@ -163,6 +163,8 @@ class Unwritten(Record, frozen=True):
     event: Any
     persists: list[Persist]
     failure: Failure
+    unsent: tuple[Send, ...] = ()
+    """What the event was to send, and has not."""
 
 
 class Core(Protocol):

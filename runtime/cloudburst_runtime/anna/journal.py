@@ -332,7 +332,8 @@ class Journal:
             return _Verdict(effects, Unwritten(None, persists, failure), None)
         fallout.lose(persists, failure)
         kept = [effect for effect in effects if type(effect) is not Send]
-        return _Verdict(kept, Unwritten(event, persists, failure), again)
+        unsent = tuple(effect for effect in effects if type(effect) is Send)
+        return _Verdict(kept, Unwritten(event, persists, failure, unsent), again)
 
 
 def _nbytes(record: Any) -> int:

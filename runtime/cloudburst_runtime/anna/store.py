@@ -217,10 +217,19 @@ class StoreCore(Surveyor):
             self.reconciler.begin_again(now)
             for change in changes_in(event.persists):
                 self.reconciler.note(change.key, now)
-            self.pulls.clear()  # what waits may count on it: that is asked for again
+            refused += [each for each in self._give_up_pulls(event) if each not in refused]
             return self._armed_with(refused, now)
         self.exchange.hasten(now)
         return self._armed_with(effects + refused, now)
+
+    def _give_up_pulls(self, event: Unwritten) -> Effects:
+        """What waits may count on a change that was taken back. Reads and deletions are asked for again;
+        puts are refused, also one that was served with it: they would wait as long as the disk is full."""
+        waiting = self.pulls.clear()
+        puts = [(e.peer, e.message.req) for e in waiting if type(e.message) is Put and not e.message.left]
+        if type(event.event.message) is Pulled:
+            puts += [(each.peer, each.message.req) for each in event.unsent if type(each.message) is PutReply]
+        return [Send(peer, Failed(req, event.failure)) for peer, req in puts]
 
     def _refused(self, event: Unwritten) -> Effects:
         """What writers are told whose acknowledgements were kept back: a write that has waited is served
