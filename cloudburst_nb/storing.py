@@ -255,7 +255,8 @@ class Keys(Connection):
 
         With a ``state_dir`` it waits for the disk, whatever the ``durability``. Another's put that has yet to
         return may take effect afterwards: rarely even if its value was read before. With several stores a
-        deletion, too, may take effect once more before it returns.
+        deletion, too, may take effect once more before it returns. One that has timed out or was interrupted
+        may still take effect, rarely even after a later put.
 
         Parameters
         ----------

@@ -8,10 +8,11 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from cloudburst_runtime.anna import outbox, transactions
+from cloudburst_runtime.anna import outbox, partner, transactions
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.outbox import Answer
+from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.past import origin
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
@@ -22,12 +23,22 @@ from cloudburst_runtime.ids import NODE, HybridClock
 from cloudburst_runtime.lattices import Atomic
 from cloudburst_runtime.lattices.atomic import packed
 from cloudburst_runtime.lattices.wrap import delta, reveal
-from cloudburst_runtime.messages import Delete, Entry, Failure, Members, Pulled, Ring
+from cloudburst_runtime.messages import Delete, Entry, Failure, Gossip, Members, Pulled, Ring
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
 
 KEY = "k"
 SMALL, LARGE = {"x"}, {"x", *map(str, range(5000))}
+
+
+class Disk(dict):
+    is_full = False
+    read, close = dict.get, dict.clear
+
+    def write(self, changes: Any, beyond: bool = False) -> None:
+        if self.is_full:
+            raise StorageFull("no room")
+        self.update(changes)
 
 
 class Net:
@@ -57,6 +68,12 @@ class Net:
                 return name
         raise AssertionError
 
+    def disk(self, name: str) -> Disk:
+        """This store has one from now on, and a journal."""
+        store, disk = self.cores[name], Disk()
+        self.cores[name], store.replica.keeper._durable = Journal(store, disk), True
+        return disk
+
     def move(self, stores: list[str], *told: str) -> None:
         """These are the owners from now on; only those that are ``told`` know, until `tell_ring`."""
         self.ring = replace(self.ring, epoch=2, current=Members(stores), former=[self.ring.current])
@@ -72,6 +89,12 @@ class Net:
         """So much time passes that it asks again for want of an answer."""
         self.now += Config().resend_ms
         self._perform(client, self.cores[client].handle(Timer(outbox.TIMER), self.now))
+        self.run()
+
+    def repeat(self, store: str) -> None:
+        """The same of a store's gossip."""
+        self.now += 8 * Config().resend_ms
+        self._perform(store, self.cores[store].handle(Timer(partner.TIMER), self.now))
         self.run()
 
     def heal(self) -> None:
@@ -525,22 +548,106 @@ def test_gossip_that_has_waited_for_its_ring_is_not_acknowledged_when_the_disk_r
     assert put not in net.answers
 
 
-class FullDisk:
-    def write(self, changes: Any, beyond: bool = False) -> None:
-        raise StorageFull("no room")
-
-
 @pytest.mark.parametrize("copies", [1, 2, 3])
 def test_puts_that_wait_for_a_handover_are_refused_by_a_full_disk_as_others_are(copies):
     net = Net(copies, others=1)
     new = net.ring.live[-1]
     net.put(net.client(NODE), {"old"})
-    store = net.cores[new]
-    net.cores[new], store.replica.keeper._durable = Journal(store, FullDisk()), True
+    disk = net.disk(new)
+    disk.is_full = True
     net.slow = {(name, new) for name in net.stores}
     net.move([*net.stores[1:], new])
     puts = [net.put(net.client(new), {word}) for word in ("one", "two")]
     net.heal()
     assert [getattr(net.answers.get(put), "kind", None) for put in puts] == ["StorageFull"] * 2
-    net.cores[new], store.replica.keeper._durable = store, False
+    disk.is_full = False
     assert net.get(new) == {"old"}
+
+
+def put_another_key(net: Net, writer: str) -> int:
+    """At the node's store."""
+    other = next(key for key in map(str, count()) if net.cores[writer].store_of(key) == NODE)
+    return net.do(writer, "write", other, delta(1, None, writer, 1, "lww"))
+
+
+def test_refused_gossip_is_not_acknowledged_either_if_a_client_has_brought_its_ring():
+    net = Net(2)
+    writer, store = net.client(NODE), net.cores["s2"]
+    disk = net.disk("s2")
+    net.ring = replace(net.ring, epoch=2)
+    net.tell_ring(NODE)
+    put = net.put(writer, "precious")
+    disk.is_full = True
+    net.wire.append((writer, "s2", pack(net.ring)))
+    net.run()
+    disk.is_full = False
+    put_another_key(net, writer)
+    assert (store.owners.epoch, KEY in store.replica.records.live, put in net.answers) == (2, False, False)
+    net.repeat(NODE)
+    assert net.in_the_end(put) == "precious"
+
+
+def test_gossip_goes_on_though_a_repetition_has_waited_with_what_the_disk_refuses():
+    net = Net(2)
+    writer, disk = net.client(NODE), net.disk("s2")
+    net.slow = {("s2", NODE)}
+    net.put(writer, "first")
+    net.ring = replace(net.ring, epoch=2)
+    net.tell_ring(NODE)
+    net.repeat(NODE)
+    net.heal()
+    second = net.put(writer, "second")
+    disk.is_full = True
+    net.tell_ring("s2")
+    disk.is_full = False
+    net.repeat(NODE)
+    assert net.in_the_end(second) == "second"
+
+
+def test_gossip_goes_on_if_the_disk_has_only_refused_to_drop_a_stray():
+    net = Net(2)
+    writer, store = net.client(NODE), net.cores["s2"]
+    disk, single = net.disk("s2"), Members(net.stores, dict.fromkeys("abcdefghij", 1))
+    net.ring = replace(net.ring, epoch=2, current=single, former=[net.ring.current])
+    stray = next(key for key in single.factors if Owners(net.ring).of(key) == (NODE,))
+    net.do(writer, "write", stray, delta(1, None, writer, 1, "lww"))
+    net.put(writer, SMALL)
+    net.tell_ring()
+    net.slow = {(NODE, "s2")}
+    net.put(writer, SMALL)  # it changes nothing, but is told
+    net.wire, net.slow, net.ring = [], set(), replace(net.ring, epoch=3, former=[])
+    net.tell_ring(NODE)
+    net.repeat(NODE)
+    again = next(each for each in store._early if type(each.message) is Gossip)
+    disk.is_full = True
+    net._perform("s2", net.cores["s2"].handle_all([Received(NODE, net.ring), again], net.now))
+    disk.is_full = False
+    assert net.cores["s2"].unwritten == 1
+    net.run()
+    assert net.in_the_end(net.put(writer, {"later"})) == {"x", "later"}
+
+
+@pytest.mark.parametrize("is_moving", [True, False])
+def test_a_put_that_was_given_up_on_while_it_polled_is_not_made_again_after_its_writers_deletion(is_moving):
+    net = Net(2, others=1) if is_moving else Net(3)
+    net.put(writer := net.client(NODE), SMALL)
+    net.slow = {("s2", NODE), ("s3", NODE)}
+    if is_moving:
+        more = Members(net.ring.live, {KEY: 3})
+        net.ring = replace(net.ring, epoch=2, current=more, former=[net.ring.current])
+        net.tell_ring()
+    net.cores[writer].cancel(net.put(writer, SMALL))
+    assert net.in_the_end(net.delete(writer)) is None
+
+
+@pytest.mark.parametrize(("value", "kind"), [("new", None), ({"x"}, None), (1, "counter")])
+def test_nor_is_one_that_was_lost_on_its_way(value, kind):
+    net = Net(1)
+    writer = net.client(NODE)
+    net.slow = {(writer, NODE)}
+    net.cores[writer].cancel(net.put(writer, value, kind))
+    net.wire, net.slow = [], set()
+    deletion = net.delete(writer)
+    net.resend(writer)
+    assert net.in_the_end(deletion) is None
+    assert net.in_the_end(net.put(writer, value, kind)) == value

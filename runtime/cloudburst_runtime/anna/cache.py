@@ -36,6 +36,7 @@ from cloudburst_runtime.anna.outbox import (
     Reading,
     Request,
     Terms,
+    Writing,
 )
 from cloudburst_runtime.anna.shelf import EXECUTOR_WEIGHT, LIMITED_WEIGHT, Shelf
 from cloudburst_runtime.anna.sources import Sources
@@ -425,6 +426,8 @@ class CacheCore:
 
     def _abandon(self, req: int, request: Request) -> list[Effect]:
         request.op = None
+        if isinstance(request, Writing):
+            self._writes.abandon(request.message.key)
         if not isinstance(request, Reading):
             return []
         del self._outbox.open[req]

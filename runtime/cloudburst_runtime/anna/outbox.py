@@ -52,6 +52,7 @@ class Terms(Record, frozen=True):
         The changes that the writer may have known of when it wrote.
     left
         If the write was left in vain before (`own`): the key's generation then, or `UNMARKED`.
+        If its writer has abandoned it and deleted the key: just before that.
     made
         Of one that is published from a record, when that was committed; as in `Put`.
     """

@@ -114,7 +114,7 @@ class StoreCore(Surveyor):
         self._counted: tuple[tuple[int, int, int], dict[int, int]] = ((0, 0, 0), {})
         """Ring, changes and keys when the arcs' keys were counted last, and how many those were."""
         self._taken_with: dict[int, list[tuple[PeerName, int]]] = {}
-        """By epoch, the gossip that had waited for that ring: it is written together with it, or refused."""
+        """By epoch, where the gossip begins that had waited for that ring: it is written together with it."""
         self._armed: Millis | None = None
         self._soonest_ms = min(config.resend_ms, config.away_ms, config.anti_entropy_ms, config.stats_ms)
         """The shortest interval of all that `_first_due` asks."""
@@ -208,10 +208,10 @@ class StoreCore(Surveyor):
         self.reconciler.taken_back()
         refused = [each for each in self._refused(event) if each not in effects]
         asked = event.event
-        if isinstance(asked, Received) and self._is_store(asked.peer):
+        if isinstance(asked, Received) and (self._is_store(asked.peer) or type(asked.message) is Ring):
             if isinstance(asked.message, Gossip):
                 self.exchange.untake(asked.peer, asked.message.told.number)
-            elif isinstance(asked.message, Ring):
+            elif isinstance(asked.message, Ring) and changes_in(event.persists):  # else it was heard
                 for store, number in self._taken_with.pop(asked.message.epoch, ()):
                     self.exchange.untake(store, number)
             self.reconciler.begin_again(now)
@@ -298,8 +298,9 @@ class StoreCore(Surveyor):
     def _again(self, now: Millis) -> Effects:
         """What waits for other stores, or came too early, is taken anew: the ring may say otherwise now."""
         early, self._early = self._early, []
-        if told := [(each.peer, each.message.told.number) for each in early if type(each.message) is Gossip]:
-            self._taken_with[self._ring().epoch] = told
+        tellers = {each.peer for each in early if type(each.message) is Gossip and self._is_store(each.peer)}
+        if tellers:
+            self._taken_with[self._ring().epoch] = [(name, self.exchange.taken(name) + 1) for name in tellers]
             if len(self._taken_with) > RINGS_MAX:
                 del self._taken_with[min(self._taken_with)]
         effects: Effects = []

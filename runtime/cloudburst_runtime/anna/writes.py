@@ -12,6 +12,8 @@ from collections.abc import Callable
 from typing import NamedTuple
 from zlib import crc32
 
+from msgspec.structs import replace
+
 from cloudburst_runtime.anna.capacity import Capacity
 from cloudburst_runtime.anna.dots import Dots
 from cloudburst_runtime.anna.outbox import UNMARKED, Answer, Change, Effect, Outbox, Terms, Writing
@@ -86,6 +88,8 @@ class Writes:
         self._dots = Dots(name, Capacity(bytes_max=numbers_bytes_max))
         self.own = Own(self._totals, shelf, outbox, clock, next_req)
         self.queues: dict[str, deque[_Wish]] = {}
+        self._abandoned: dict[str, int] = {}
+        """By key, how many puts are under way that nobody waits for."""
 
     # ------------------------------------------------------------ what is asked for
 
@@ -118,6 +122,8 @@ class Writes:
         if len(self._sources.owners(key)) > 2:
             delete.stamp += (crc32(f"{self._name} {delete.req}".encode()) - delete.stamp) % STRIDE
             delete.stride = STRIDE
+        if key in self._abandoned:
+            self._end_abandoned(delete)
         return self.send(Change(op, delete), now)
 
     def add(
@@ -170,6 +176,18 @@ class Writes:
             first = queue[0]._replace(op=None) if queue[0].op == op else queue[0]
             self.queues[key] = deque([first, *(item for item in list(queue)[1:] if item.op != op)])
 
+    def abandon(self, key: str) -> None:
+        """Nobody waits any more for a put of this key that was sent."""
+        self._abandoned[key] = self._abandoned.get(key, 0) + 1
+
+    def _end_abandoned(self, delete: Delete) -> None:
+        """A deletion may pass the puts that were abandoned before it: they are not to be made again then."""
+        for request in self._outbox.open.values():
+            if not isinstance(request, Writing) or request.message.key != delete.key:
+                continue
+            if request.op is None and request.terms.left is None:
+                request.terms = replace(request.terms, left=delete.stamp - 1)
+
     def give_up(self) -> list[int | None]:
         """The store is gone: what was sent may have taken effect. Returns the operations not sent."""
         unsent = [item.op for queue in self.queues.values() for item in list(queue)[1:]]
@@ -177,6 +195,7 @@ class Writes:
             if isinstance(request, Writing) and request.draft is not None:
                 self._totals.commit(request.message.key, request.draft)
         self.queues.clear()
+        self._abandoned.clear()
         return unsent
 
     # ------------------------------------------------------------ what is answered
@@ -216,12 +235,17 @@ class Writes:
         """Write once more, into the key's new generation if it was deleted meanwhile."""
         key = request.message.key
         if request.draft is not None:
+            self.queues[key][0] = self.queues[key][0]._replace(terms=request.terms)
             return self._count(key, now)
         sent = request.message
         return self.put(request.op, key, request.delta, sent.sync, request.terms, sent.stamp, now)
 
     def _done(self, request: Change, failure: Failure | None, now: Millis) -> list[Effect]:
         effects = _to(request.op, _written(request) if failure is None else failure)
+        if request.op is None and isinstance(request, Writing):
+            key = request.message.key
+            if others := self._abandoned.pop(key, 1) - 1:
+                self._abandoned[key] = others
         if failure is not None and isinstance(request, Writing) and is_causal_draft(request.delta):
             self._dots.abandon(request.message.key)
         if isinstance(request, Writing) and request.draft is not None:
@@ -239,7 +263,7 @@ def _to(op: int | None, result: Entry | Failure | None) -> list[Effect]:
 
 
 def _is_over(left: Micros | None, reply: PutReply) -> bool:
-    """Whether the key was deleted after the write had been left in vain.
+    """Whether the key was deleted after the write had been left in vain, or by its own writer.
 
     The store may have found it all the same, and shown it before the deletion: then it must not come back. If
     the store had not, the write counts as made just before the deletion.
