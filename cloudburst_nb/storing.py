@@ -76,7 +76,7 @@ class Keys(Connection):
         LatticeMismatch
             If the key holds another type of lattice.
         StorageFull
-            If there is no room for it on disk.
+            If there is no room for it on disk. If it had to be sent twice, it may be there all the same.
         ConsistencyError
             In a function whose call is at ``"atomic"``: that writes by its ``cloudburst`` parameter.
         CallTimeout

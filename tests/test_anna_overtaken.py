@@ -3,144 +3,28 @@
 from __future__ import annotations
 
 from itertools import count
-from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
-from cloudburst_runtime.anna import outbox, partner, transactions
+from cloudburst_runtime.anna import transactions
 from cloudburst_runtime.anna.cache import CacheCore
-from cloudburst_runtime.anna.journal import Journal
-from cloudburst_runtime.anna.outbox import Answer
 from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.past import origin
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import PeerLost, Persist, Received, Send, Timer, Unwritten
-from cloudburst_runtime.errors import StorageFull
+from cloudburst_runtime.effects import PeerLost, Persist, Received, Timer, Unwritten
 from cloudburst_runtime.ids import NODE, HybridClock
 from cloudburst_runtime.lattices import Atomic
 from cloudburst_runtime.lattices.atomic import packed
-from cloudburst_runtime.lattices.wrap import delta, reveal
-from cloudburst_runtime.messages import Delete, Entry, Failure, Gossip, Members, Pulled, Ring
+from cloudburst_runtime.lattices.wrap import delta
+from cloudburst_runtime.messages import Compared, Delete, Entry, Failure, Gossip, Members, Pulled
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
+from tests.owners_world import KEY, Net
 
-KEY = "k"
 SMALL, LARGE = {"x"}, {"x", *map(str, range(5000))}
-
-
-class Disk(dict):
-    is_full = False
-    read, close = dict.get, dict.clear
-
-    def write(self, changes: Any, beyond: bool = False) -> None:
-        if self.is_full:
-            raise StorageFull("no room")
-        self.update(changes)
-
-
-class Net:
-    """Stores that all own `KEY`, and their clients; nothing passes the links that are ``slow``.
-
-    So many ``others`` run besides, and own nothing.
-    """
-
-    def __init__(self, copies: int, others: int = 0) -> None:
-        live = [NODE, *(f"s{number}" for number in range(2, copies + others + 1))]
-        self.stores = live[:copies]
-        self.ring = Ring(1, Members(self.stores), copies, live=live, born=len(live))
-        self.cores: dict[str, Any] = {name: StoreCore(Config(), ReplicaCore(Config(), name)) for name in live}
-        self.wire = [(NODE, name, pack(self.ring)) for name in live]
-        self.slow: set[tuple[str, str]] = set()
-        self.answers: dict[int, Any] = {}
-        self.now, self.ops, self.bytes_passed = 1.0, count(1), 0
-        self.heal()
-
-    def client(self, store: str) -> str:
-        """A new one that asks this store."""
-        for name in (f"c{number}" for number in count(1) if f"c{number}" not in self.cores):
-            cache = CacheCore(Config(), name, HybridClock(0), False, count(1).__next__)
-            cache.handle(Received(NODE, self.ring), 0.0)
-            if cache.store_of(KEY) == store:
-                self.cores[name] = cache
-                return name
-        raise AssertionError
-
-    def disk(self, name: str) -> Disk:
-        """This store has one from now on, and a journal."""
-        store, disk = self.cores[name], Disk()
-        self.cores[name], store.replica.keeper._durable = Journal(store, disk), True
-        return disk
-
-    def move(self, stores: list[str], *told: str) -> None:
-        """These are the owners from now on; only those that are ``told`` know, until `tell_ring`."""
-        self.ring = replace(self.ring, epoch=2, current=Members(stores), former=[self.ring.current])
-        self.stores = stores
-        self.tell_ring(*told)
-
-    def tell_ring(self, *stores: str) -> None:
-        for name in stores or self.ring.live:
-            self._perform(name, self.cores[name].handle(Received(NODE, self.ring), self.now))
-        self.run()
-
-    def resend(self, client: str) -> None:
-        """So much time passes that it asks again for want of an answer."""
-        self.now += Config().resend_ms
-        self._perform(client, self.cores[client].handle(Timer(outbox.TIMER), self.now))
-        self.run()
-
-    def repeat(self, store: str) -> None:
-        """The same of a store's gossip."""
-        self.now += 8 * Config().resend_ms
-        self._perform(store, self.cores[store].handle(Timer(partner.TIMER), self.now))
-        self.run()
-
-    def heal(self) -> None:
-        self.slow.clear()
-        self.run()
-
-    def run(self) -> None:
-        while message := next((each for each in self.wire if each[:2] not in self.slow), None):
-            self.wire.remove(message)
-            sender, receiver, data = message
-            self.now, self.bytes_passed = self.now + 0.01, self.bytes_passed + len(data)
-            self._perform(receiver, self.cores[receiver].handle(Received(sender, unpack(data)), self.now))
-
-    def _perform(self, who: str, effects: list[Any]) -> None:
-        for effect in effects:
-            if type(effect) is Send:
-                self.wire.append((who, effect.peer, pack(effect.message)))
-            elif type(effect) is Answer:
-                self.answers[effect.op] = effect.result
-
-    def do(self, who: str, what: str, *args: Any, **more: Any) -> int:
-        op, self.now = next(self.ops), self.now + 1
-        self._perform(who, getattr(self.cores[who], what)(op, *args, now=self.now, **more))
-        self.run()
-        return op
-
-    def put(self, who: str, value: object, kind: str | None = None) -> int:
-        return self.do(who, "write", KEY, delta(value, kind, who, int(self.now * 1000), "lww"))
-
-    def delete(self, who: str) -> int:
-        return self.do(who, "delete", KEY)
-
-    def entry(self, store: str) -> Any:
-        return self.answers[self.do(self.client(store), "read", [KEY], {})][0]
-
-    def get(self, store: str) -> Any:
-        lattice = self.entry(store).lattice
-        return None if lattice is None else reveal(lattice)
-
-    def in_the_end(self, *ops: int) -> Any:
-        """What all stores have when all has arrived; these operations are answered then."""
-        self.heal()
-        assert self.answers.keys() >= {*ops}
-        first, *others = map(self.get, self.stores)
-        assert others == [first] * len(others)
-        return first
 
 
 @pytest.mark.parametrize("copies", [3, 4, 5])
@@ -548,25 +432,8 @@ def test_gossip_that_has_waited_for_its_ring_is_not_acknowledged_when_the_disk_r
     assert put not in net.answers
 
 
-@pytest.mark.parametrize("copies", [1, 2, 3])
-def test_puts_that_wait_for_a_handover_are_refused_by_a_full_disk_as_others_are(copies):
-    net = Net(copies, others=1)
-    new = net.ring.live[-1]
-    net.put(net.client(NODE), {"old"})
-    disk = net.disk(new)
-    disk.is_full = True
-    net.slow = {(name, new) for name in net.stores}
-    net.move([*net.stores[1:], new])
-    puts = [net.put(net.client(new), {word}) for word in ("one", "two")]
-    net.heal()
-    assert [getattr(net.answers.get(put), "kind", None) for put in puts] == ["StorageFull"] * 2
-    disk.is_full = False
-    assert net.get(new) == {"old"}
-
-
-def put_another_key(net: Net, writer: str) -> int:
-    """At the node's store."""
-    other = next(key for key in map(str, count()) if net.cores[writer].store_of(key) == NODE)
+def put_another_key(net: Net, writer: str, store: str = NODE) -> int:
+    other = next(key for key in map(str, count()) if net.cores[writer].store_of(key) == store)
     return net.do(writer, "write", other, delta(1, None, writer, 1, "lww"))
 
 
@@ -651,3 +518,76 @@ def test_nor_is_one_that_was_lost_on_its_way(value, kind):
     net.resend(writer)
     assert net.in_the_end(deletion) is None
     assert net.in_the_end(net.put(writer, value, kind)) == value
+
+
+@pytest.mark.parametrize("copies", [1, 2])
+def test_a_put_over_the_limit_is_refused_amid_a_handover_and_holds_up_no_other(copies):
+    net = Net(copies, others=1)
+    new = net.ring.live[-1]
+    net.disk(new).limit = 10_000
+    net.slow = {(name, new) for name in net.stores}
+    net.move([*net.stores[1:], new])
+    large, small = net.put(net.client(new), "x" * 50_000), put_another_key(net, net.client(new), new)
+    net.heal()
+    net.repeat(new)  # gossip goes on behind what was taken back
+    assert net.in_the_end(large, small) is None
+    assert (net.answers[large].kind, type(net.answers[small])) == ("StorageFull", Entry)
+
+
+def test_a_put_that_has_taken_effect_is_not_refused_while_it_waits_again_for_a_full_disk():
+    net = Net(3, others=1)
+    writer, disk = net.client("s2"), net.disk("s2")
+    net.slow = {(NODE, "s2"), ("s3", "s2"), ("s4", "s2")}
+    put = net.put(writer, 1, "counter")
+    put_another_key(net, net.client("s3"), "s3")
+    net.move(["s2", "s3", "s4"])
+    disk.is_full, net.slow = True, {(NODE, "s2"), ("s4", "s2")}
+    net.run()
+    disk.is_full = False
+    net.heal()
+    net.resend(writer)
+    assert (net.in_the_end(put), type(net.answers[put])) == (1, Entry)
+
+
+def test_gossip_that_brings_nothing_new_is_not_acknowledged_if_what_had_brought_it_is_refused():
+    net = Net(2)
+    writer, reader, store = net.client(NODE), net.client("s2"), net.cores["s2"]
+    disk = net.disk("s2")
+    disk.is_full = True
+    put = net.put(writer, "precious")
+    net.slow = {(NODE, "s2")}
+    net.do(reader, "read", [KEY], {NODE: 1})
+    net.repeat(NODE)
+    net.deliver_at_once("s2")
+    net.heal()
+    assert (KEY in store.replica.records.live, put in net.answers) == (False, False)
+    disk.is_full = False
+    net.repeat(NODE)
+    assert net.in_the_end(put) == "precious"
+
+
+def test_a_put_that_is_refused_with_the_one_before_it_waits_for_its_pull_no_more():
+    net = Net(1, others=1)
+    disk = net.disk("s2")
+    net.slow = {(NODE, "s2")}
+    net.move(["s2"])
+    first, second = net.client("s2"), net.client("s2")
+    net.put(first, 1, "counter")
+    net.slow.add((second, "s2"))
+    put = net.put(second, 2, "counter")
+    net.wire = [each for each in net.wire if type(unpack(each[2])) is not Compared]
+    disk.is_full = True
+    net.deliver_at_once("s2")
+    disk.is_full = False
+    net.repeat("s2")
+    assert (net.in_the_end(put), net.answers[put].kind) == (None, "StorageFull")
+
+
+def test_a_refusal_does_not_count_once_the_put_has_gone_to_another_store():
+    net = Net(1, others=1)
+    writer, disk = net.client(NODE), net.disk(NODE)
+    disk.is_full, net.slow = True, {(NODE, writer), ("s2", writer)}
+    put = net.put(writer, 1, "counter")
+    net.move(["s2"])
+    net._perform(writer, net.cores[writer].handle(Received(NODE, net.ring), net.now))
+    assert (net.in_the_end(put), type(net.answers[put])) == (1, Entry)

@@ -411,9 +411,10 @@ class CacheCore:
         return self._conclude(request.op, request.keys, found, request.floor, get.wait, now, request.lost)
 
     def _refused(self, failed: Failed, store: PeerName, now: Millis) -> list[Effect]:
-        request = self._outbox.take_as(Request, failed.req)
-        if request is None:
+        request = self._outbox.open.get(failed.req)
+        if request is None or (isinstance(request, Change) and request.peer != store):  # that may take it
             return []
+        del self._outbox.open[failed.req]
         if isinstance(request, Change):
             return self._writes.refused(request, failed.failure, now)
         assert isinstance(request, Reading)

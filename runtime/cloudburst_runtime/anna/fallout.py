@@ -73,9 +73,11 @@ class Fallout:
     def __init__(self) -> None:
         self._lost: dict[str, Failure] = {}
         self._first: int | None = None
+        self._has_failed = False
 
     def lose(self, persists: Iterable[Persist], failure: Failure) -> None:
         """These were not written; those count that were to make a change last."""
+        self._has_failed = True
         for persist in persists:
             if is_version(persist.place) and persist.undo and type(persist.undo[-1]) is Change:
                 self._lost.setdefault(key_of(persist.place), failure)
@@ -93,8 +95,8 @@ class Fallout:
 
     def sift(self, event: Any, effects: list[Any]) -> list[Any]:
         """What may be done of the effects of an event that rests on nothing lost."""
-        if self._first is None:
-            return effects
+        if self._first is None:  # no key has lost anything, but gossip may count as not taken
+            return [each for each in effects if not (self._has_failed and _is_heard(each))]
         kept = [each for each in effects if type(each) is not Send or not self._shows(event, each)]
         return [_modest(each) for each in kept]
 
@@ -113,6 +115,10 @@ def request_of(what: Any) -> tuple[PeerName, int] | None:
     if type(what) not in (Received, Send) or not hasattr(what.message, "req"):
         return None
     return what.peer, what.message.req
+
+
+def _is_heard(effect: Any) -> bool:
+    return type(effect) is Send and type(effect.message) is Heard
 
 
 def _modest(effect: Any) -> Any:

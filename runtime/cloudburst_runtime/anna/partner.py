@@ -216,6 +216,8 @@ class Partner:
                 keys, entries = message.keys, message.entries
                 epoch, origins = message.told.epoch, message.origins
                 effects += self._absorb(epoch, keys, entries, now, origins, message.full)
+                # What brings nothing new is acknowledged too: so it waits for whatever has brought that.
+                effects += [each for key in keys for each in self.replica.keeper.secured(key)]
                 self.exchange.take(peer, message)
                 if message.doubted:
                     self._doubt(filter(self._owns, message.doubted), now)

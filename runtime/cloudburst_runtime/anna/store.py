@@ -208,28 +208,25 @@ class StoreCore(Surveyor):
         self.reconciler.taken_back()
         refused = [each for each in self._refused(event) if each not in effects]
         asked = event.event
-        if isinstance(asked, Received) and (self._is_store(asked.peer) or type(asked.message) is Ring):
+        if isinstance(asked, Received) and type(asked.message) is Put:  # it may have only begun to wait
+            self.pulls.forget(asked.peer, asked.message.req)
+            self.absent.forget(asked.peer, asked.message.req)
+        if _is_only_served(event):
+            served = [(s.peer, s.message.req) for s in event.unsent if type(s.message) is PutReply]
+            effects = [Send(peer, Failed(req, event.failure)) for peer, req in served]
+        elif isinstance(asked, Received) and (self._is_store(asked.peer) or type(asked.message) is Ring):
             if isinstance(asked.message, Gossip):
                 self.exchange.untake(asked.peer, asked.message.told.number)
-            elif isinstance(asked.message, Ring) and changes_in(event.persists):  # else it was heard
+            elif isinstance(asked.message, Ring) and any(each.record is not None for each in event.persists):
                 for store, number in self._taken_with.pop(asked.message.epoch, ()):
                     self.exchange.untake(store, number)
             self.reconciler.begin_again(now)
             for change in changes_in(event.persists):
                 self.reconciler.note(change.key, now)
-            refused += [each for each in self._give_up_pulls(event) if each not in refused]
+            self.pulls.clear()  # what waits may count on it: that is asked for again
             return self._armed_with(refused, now)
         self.exchange.hasten(now)
         return self._armed_with(effects + refused, now)
-
-    def _give_up_pulls(self, event: Unwritten) -> Effects:
-        """What waits may count on a change that was taken back. Reads and deletions are asked for again;
-        puts are refused, also one that was served with it: they would wait as long as the disk is full."""
-        waiting = self.pulls.clear()
-        puts = [(e.peer, e.message.req) for e in waiting if type(e.message) is Put and not e.message.left]
-        if type(event.event.message) is Pulled:
-            puts += [(each.peer, each.message.req) for each in event.unsent if type(each.message) is PutReply]
-        return [Send(peer, Failed(req, event.failure)) for peer, req in puts]
 
     def _refused(self, event: Unwritten) -> Effects:
         """What writers are told whose acknowledgements were kept back: a write that has waited is served
@@ -510,6 +507,12 @@ class StoreCore(Surveyor):
         due = self._first_due()
         assert due is None or (self._armed is not None and self._armed <= due), "the timer is late"
         assert not self.reconciler.handover or not self._ring().is_settled
+
+
+def _is_only_served(event: Unwritten) -> bool:
+    """Whether it is a write that had waited for a pull, and nothing that the pull has brought."""
+    is_pulled = isinstance(event.event, Received) and type(event.event.message) is Pulled
+    return is_pulled and not any(persist.moved for persist in event.persists)
 
 
 def _keys(message: Any) -> list[str]:
