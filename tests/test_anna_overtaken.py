@@ -591,3 +591,35 @@ def test_a_refusal_does_not_count_once_the_put_has_gone_to_another_store():
     net.move(["s2"])
     net._perform(writer, net.cores[writer].handle(Received(NODE, net.ring), net.now))
     assert (net.in_the_end(put), type(net.answers[put])) == (1, Entry)
+
+
+def test_gossip_that_brings_nothing_new_is_not_held_up_by_the_limit_of_the_disk():
+    net = Net(2)
+    net.disk("s2").limit = 2000
+    writer, hasty = net.client(NODE), net.client("s2")
+    net.slow = {(NODE, "s2")}
+    put = net.put(writer, {"x"})
+    gossip, net.wire, net.slow = net.wire, [], set()
+    net.do(hasty, "read", [KEY], {NODE: 1})
+    net.do(hasty, "write", KEY, delta({"y" * 5000}, None, hasty, 5, "lww"), sync=False)
+    net.wire += gossip
+    assert net.in_the_end(put, put_another_key(net, writer)) == {"x", "y" * 5000}
+
+
+def test_a_deletion_that_has_pulled_is_not_refused_with_a_put_over_the_limit():
+    net = Net(1, others=1)
+    net.put(net.client(NODE), "old")
+    net.disk("s2").limit = 2000
+    net.slow = {(NODE, "s2")}
+    net.move(["s2"])
+    comparisons, net.wire = net.wire, []
+    writer, deleter = net.client("s2"), net.client("s2")
+    net.do(writer, "read", [KEY], {})
+    net.deliver_at_once("s2")
+    put, deletion = net.put(writer, "y" * 5000), net.delete(deleter)
+    net.do(writer, "write", "j", delta("z" * 5000, None, writer, 9, "lww"))  # so the batch is too much
+    net.deliver_at_once("s2")
+    net.wire += comparisons
+    net.heal()
+    net.resend(deleter)
+    assert (net.in_the_end(), net.answers[put].kind, net.answers[deletion]) == (None, "StorageFull", None)

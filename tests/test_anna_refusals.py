@@ -14,14 +14,27 @@ import pytest
 from msgspec.structs import replace
 
 from cloudburst_runtime.anna.fallout import Fallout
+from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.owners import Owners
+from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Persist, Received, Send, SetTimer, Timer
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.lattices.wrap import delta, reveal
-from cloudburst_runtime.messages import Failure, Heard, Members, Put, Settled, StoreStats, Told
+from cloudburst_runtime.messages import (
+    Delete,
+    Failed,
+    Failure,
+    Heard,
+    Members,
+    Put,
+    PutReply,
+    Settled,
+    StoreStats,
+    Told,
+)
 from cloudburst_runtime.wire import pack, unpack
-from tests.owners_world import KEY, Net
+from tests.owners_world import KEY, Disk, Net
 
 KEYS = (KEY, "a", "b")
 STEPS, ADDITIONS_MAX, ROUNDS_TO_HEAL = 250, 55, 60
@@ -162,3 +175,22 @@ def test_no_gossip_is_acknowledged_behind_some_that_has_waited_in_vain_for_an_ea
     assert fallout.sift(None, [heard]) == [heard]
     fallout.lose([Persist(b"place", None, again=True)], Failure("StorageFull", "no room"))
     assert fallout.sift(None, [heard]) == []
+
+
+def test_a_deletion_frees_its_room_in_a_full_spill_file_though_another_value_cannot_leave_memory():
+    disk, replica = Disk(), ReplicaCore(Config(memory_bytes_max=10_000))
+    journal = Journal(replica, disk)
+
+    def answers(message: Put | Delete) -> list[type]:
+        effects = journal.handle(Received("c1", message), 0.0)
+        return [type(each.message) for each in effects if type(each) is Send]
+
+    def put(req: int, key: str, size: int) -> list[type]:
+        return answers(Put(req, key, delta({str(req) * size}, None, "c1", req, "lww")))
+
+    assert put(1, "small", 500) + put(2, "a", 9800) + put(3, "b", 9000) == [PutReply] * 3
+    disk.limit = 0
+    assert put(4, "a", 500) == [Failed]
+    spilled = len(list(filter(None, disk.values())))
+    assert answers(Delete(5, "small", 9)) == [PutReply]
+    assert ("small" in replica.records.live, len(list(filter(None, disk.values())))) == (False, spilled - 1)

@@ -78,11 +78,10 @@ class Fallout:
     def lose(self, persists: Iterable[Persist], failure: Failure) -> None:
         """These were not written; those count that were to make a change last."""
         self._has_failed = True
-        for persist in persists:
-            if is_version(persist.place) and persist.undo and type(persist.undo[-1]) is Change:
-                self._lost.setdefault(key_of(persist.place), failure)
-                number = change_of(persist.place)
-                self._first = number if self._first is None else min(self._first, number)
+        for persist in lasting(persists):
+            self._lost.setdefault(key_of(persist.place), failure)
+            number = change_of(persist.place)
+            self._first = number if self._first is None else min(self._first, number)
 
     def under(self, event: Any, persists: Iterable[Persist]) -> Failure | None:
         """Why something is lost on which an event rests that persists these; None if nothing is."""
@@ -108,6 +107,12 @@ class Fallout:
         if type(message) is PutReply:  # one that was kept back does not say for which key
             return message.seq >= self._first and request_of(send) != request_of(event)
         return type(message) in _TELLING
+
+
+def lasting(persists: Iterable[Persist]) -> list[Persist]:
+    """Those that make a change last, and do not only let a value leave memory."""
+    versions = (each for each in persists if is_version(each.place))
+    return [each for each in versions if each.undo and type(each.undo[-1]) is Change]
 
 
 def request_of(what: Any) -> tuple[PeerName, int] | None:

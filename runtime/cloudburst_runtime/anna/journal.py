@@ -148,7 +148,10 @@ class Journal:
         return self._settle([self._group(event, effects, now)], now)
 
     def handle_all(self, events: Iterable[Any], now: Millis) -> list[Any]:
-        """Take events; return what is to be done, in order, once all that they persist is on disk."""
+        """Take events; return what is to be done, in order, once all that they persist is on disk.
+
+        Several at once only with a ``state_dir``: `fallout` knows nothing of changes that a spill takes back.
+        """
         groups: list[_Group] = []
         flush = False
         for event in events:
@@ -325,6 +328,8 @@ class Journal:
             moved = any(persist.moved for persist in persists)
             failure = self._write({persist.place: persist.record for persist in persists}, moved)
             again = again if failure is None else None
+            if failure is not None and self._removes_alone(persists):
+                persists = [persist for persist in persists if persist.spare]
         if failure is None:
             kept = fallout.sift(event, effects)
             return _Verdict(kept, None, again if len(kept) < len(effects) else None)
@@ -334,6 +339,12 @@ class Journal:
         kept = [effect for effect in effects if type(effect) is not Send]
         unsent = tuple(effect for effect in effects if type(effect) is Send)
         return _Verdict(kept, Unwritten(event, persists, failure, unsent), again)
+
+    def _removes_alone(self, persists: list[Persist]) -> bool:
+        """Whether there are only removals besides what is spare, and these could be written by themselves."""
+        needed = {persist.place: persist.record for persist in persists if not persist.spare}
+        is_mixed = bool(needed) and any(persist.spare for persist in persists)
+        return is_mixed and all(each is None for each in needed.values()) and self._write(needed) is None
 
 
 def _nbytes(record: Any) -> int:

@@ -174,10 +174,12 @@ class Keeper:
             Persist(place, None) for place in places if self._durable or self._written.pop(place, 0) is None
         ]
 
-    def secured(self, key: str) -> list[Persist]:
-        """What is to wait until the current version of a key, or its deletion, is on disk."""
-        record = self._records.find(key) if self._durable else None
-        return [] if record is None else [Persist(version_place(key, record.seq), None, again=True)]
+    def secured(self, key: str, moved: bool = False) -> list[Persist]:
+        """What is to wait until the current version of a key, or its deletion, is on disk; ``moved`` as of
+        `Persist`."""
+        if not self._durable or (record := self._records.find(key)) is None:
+            return []
+        return [Persist(version_place(key, record.seq), None, moved=moved, again=True)]
 
     def dropped(self, versions: Iterable[tuple[str, Stored]]) -> list[Persist]:
         """These versions are kept no more, for other stores have the key."""

@@ -37,6 +37,7 @@ from typing import Any
 
 from cloudburst_runtime.anna.doubts import hear
 from cloudburst_runtime.anna.durable import key_of
+from cloudburst_runtime.anna.fallout import lasting
 from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.partner import BETWEEN_STORES, TIMER, Effects
 from cloudburst_runtime.anna.replica import ReplicaCore
@@ -510,9 +511,14 @@ class StoreCore(Surveyor):
 
 
 def _is_only_served(event: Unwritten) -> bool:
-    """Whether it is a write that had waited for a pull, and nothing that the pull has brought."""
-    is_pulled = isinstance(event.event, Received) and type(event.event.message) is Pulled
-    return is_pulled and not any(persist.moved for persist in event.persists)
+    """Whether it is a put that had waited for a pull and was to last, and nothing that the pull has brought.
+
+    Where values only spill to the disk, the two cannot be told apart.
+    """
+    if not isinstance(event.event, Received) or type(event.event.message) is not Pulled:
+        return False
+    puts = [change for change in changes_in(lasting(event.persists)) if change.record.lattice is not None]
+    return bool(puts) and not any(persist.moved for persist in event.persists)
 
 
 def _keys(message: Any) -> list[str]:
