@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from itertools import count
-from math import inf
 from typing import Any
 
 from msgspec.structs import replace
@@ -21,18 +20,20 @@ from cloudburst_runtime.ids import NODE, HybridClock
 from cloudburst_runtime.lattices.wrap import delta, reveal
 from cloudburst_runtime.messages import Members, Ring
 from cloudburst_runtime.wire import pack, unpack
+from tests.stored import Disk
 
 KEY = "k"
 
 
-class Disk(dict):
-    is_full, limit = False, inf
-    read, close = dict.get, dict.clear
+class FillingDisk(Disk):
+    """While it ``is_full`` it takes nothing, not even what is beyond any limit."""
 
-    def write(self, changes: Any, beyond: bool = False) -> None:
-        if self.is_full or (not beyond and sum(len(each or b"") for each in changes.values()) > self.limit):
-            raise StorageFull("no room")
-        self.update(changes)
+    is_full = False
+
+    def write(self, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
+        if self.is_full:
+            raise StorageFull("there is no room")
+        super().write(changes, beyond)
 
 
 class Net:
@@ -62,9 +63,9 @@ class Net:
                 return name
         raise AssertionError
 
-    def disk(self, name: str) -> Disk:
+    def disk(self, name: str) -> FillingDisk:
         """This store has one from now on, and a journal."""
-        store, disk = self.cores[name], Disk()
+        store, disk = self.cores[name], FillingDisk()
         self.cores[name], store.replica.keeper._durable = Journal(store, disk), True
         return disk
 

@@ -1,196 +1,200 @@
-"""Counters among stores whose disks fill and empty while the owners change, in seeded orders and batches.
-
-No store dies and no link loses anything: all that goes missing, a journal has dropped. Each addition is
-another power of two, so that a value tells which additions it has.
-"""
+"""Disks that refuse a write while messages cross between owners, and while the owners change."""
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
-from random import Random
-from typing import Any
+from itertools import count
 
 import pytest
 from msgspec.structs import replace
 
-from cloudburst_runtime.anna.fallout import Fallout
-from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.owners import Owners
-from cloudburst_runtime.anna.replica import ReplicaCore
-from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Persist, Received, Send, SetTimer, Timer
+from cloudburst_runtime.effects import Received
 from cloudburst_runtime.ids import NODE
-from cloudburst_runtime.lattices.wrap import delta, reveal
-from cloudburst_runtime.messages import (
-    Delete,
-    Failed,
-    Failure,
-    Heard,
-    Members,
-    Put,
-    PutReply,
-    Settled,
-    StoreStats,
-    Told,
-)
+from cloudburst_runtime.lattices.wrap import delta
+from cloudburst_runtime.messages import Compared, Entry, Gossip, Members
 from cloudburst_runtime.wire import pack, unpack
-from tests.owners_world import KEY, Disk, Net
+from tests.owners_world import KEY, Net
 
-KEYS = (KEY, "a", "b")
-STEPS, ADDITIONS_MAX, ROUNDS_TO_HEAL = 250, 55, 60
-
-
-class Shaken(Net):
-    """``additions``: key and amount by operation; ``sendings``: how often each was sent."""
-
-    def __init__(self, seed: int) -> None:
-        self.random = Random(seed)
-        self.timers: dict[tuple[str, str], float] = {}
-        self.sendings: Counter[int] = Counter()
-        super().__init__(self.random.choice([1, 2, 2, 3]), others=self.random.choice([1, 2]))
-        self.copies, self.live = len(self.stores), self.ring.live
-        self.bare = {name: self.cores[name] for name in self.live}
-        self.disks = {name: self.disk(name) for name in self.live}
-        self.clients = [self.client(self.random.choice(self.stores)) for _ in range(3)]
-        self.additions: dict[int, tuple[str, int]] = {}
-        self.settled: defaultdict[int, set[str]] = defaultdict(set)
-
-    def _perform(self, who: str, effects: list[Any]) -> None:
-        for effect in effects:
-            if type(effect) is SetTimer:
-                self.timers[who, effect.key] = effect.due
-            elif type(effect) is Send and type(effect.message) is Put:
-                request = self.cores[who]._outbox.open.get(effect.message.req)
-                self.sendings[request and request.op] += 1
-        super()._perform(who, effects)
-
-    def total(self, store: str, key: str) -> int:
-        record = self.bare[store].replica.records.live.get(key)
-        return 0 if record is None else reveal(record.lattice)
-
-    def step(self) -> None:
-        steps = (self.add, self.read, self.fill_or_empty, self.change_owners, self.wait, self.deliver)
-        self.random.choices(steps, (12, 3, 5, 1.5, 2.5, 76))[0]()
-
-    def add(self) -> None:
-        if len(self.additions) < ADDITIONS_MAX:
-            client, op = self.random.choice(self.clients), next(self.ops)
-            key, amount = self.additions[op] = self.random.choice(KEYS), 1 << len(self.additions)
-            lattice = delta(amount, "counter", client, int(self.now * 1000), "lww")
-            self._perform(client, self.cores[client].write(op, key, lattice, self.now))
-
-    def read(self) -> None:
-        """With a floor that has the owner pull."""
-        client, key = self.random.choice(self.clients), self.random.choice(KEYS)
-        floor = {name: store.replica.seq for name, store in self.bare.items()}
-        self._perform(client, self.cores[client].read(next(self.ops), [key], floor, self.now))
-
-    def fill_or_empty(self) -> None:
-        self.disks[self.random.choice(self.live)].is_full = self.random.random() < 0.5
-
-    def change_owners(self) -> None:
-        if len(self.ring.former) < 2:
-            current = Members(sorted(self.random.sample(self.live, self.copies)))
-            self.announce(current=current, former=[*self.ring.former, self.ring.current])
-
-    def announce(self, **changes: Any) -> None:
-        self.ring = replace(self.ring, epoch=self.ring.epoch + 1, **changes)
-        told = self.live + [client for client in self.clients if self.random.random() < 0.5]
-        self.wire += [(NODE, name, pack(self.ring)) for name in told]
-
-    def wait(self) -> None:
-        """Clients are often slower to ask again than stores."""
-        self.now, with_clients = self.now + Config().resend_ms, self.random.random() < 0.3
-        for (who, key), due in list(self.timers.items()):
-            if due <= self.now and (with_clients or who in self.disks):
-                del self.timers[who, key]
-                self._perform(who, self.cores[who].handle(Timer(key), self.now))
-
-    def deliver(self) -> None:
-        if not self.wire:
-            return
-        to, answered = self.random.choice(self.wire)[1], set(self.answers)
-        batch, self.now = self._batch(to), self.now + 0.01
-        if to in self.disks:
-            self._perform(to, self.cores[to].handle_all(batch, self.now))
-        else:
-            for event in batch:
-                self._perform(to, self.cores[to].handle(event, self.now))
-        for op in (self.answers.keys() - answered) & self.additions.keys():
-            key, amount = self.additions[op]
-            having = [name for name in self.live if self.total(name, key) & amount]
-            assert type(self.answers[op]) is Failure or len(having) >= min(self.copies, 2), (op, having)
-        if self.ring.former and self.settled[self.ring.epoch].issuperset(self.live):
-            self.announce(former=[])
-
-    def _batch(self, to: str) -> list[Received]:
-        """Each link keeps its order. What is for the node's membership ends here."""
-        batch = []
-        for _ in range(self.random.choice([1, 1, 2, 4, 8])):
-            firsts = {each[0]: each for each in reversed(self.wire) if each[1] == to}
-            if firsts:
-                sender, _, data = first = firsts[self.random.choice(sorted(firsts))]
-                self.wire.remove(first)
-                if type(message := unpack(data)) is Settled:
-                    self.settled[message.epoch].add(sender)
-                elif type(message) is not StoreStats:
-                    batch.append(Received(sender, message))
-        return batch
-
-    def make_room(self) -> None:
-        for disk in self.disks.values():
-            disk.is_full = False
-        for _ in range(ROUNDS_TO_HEAL):
-            self.wait()
-            if self.ring.former:  # as the node repeats it to who has not reported
-                self.wire += [(NODE, name, pack(self.ring)) for name in self.live]
-            while self.wire:
-                self.deliver()
+SMALL = {"x"}
 
 
-def check(seed: int) -> None:
-    net = Shaken(seed)
-    for _ in range(STEPS):
-        net.step()
-    net.make_room()
-    assert not net.ring.former, "the keys are never handed over"
-    assert all(store.exchange.due is None for store in net.bare.values()), "gossip is stuck"
-    assert net.answers.keys() >= net.additions.keys()
-    for key in KEYS:
-        [total] = {net.total(name, key) for name in Owners(net.ring).of(key)}
-        added = {op: amount for op, (its, amount) in net.additions.items() if its == key}
-        refused = [op for op in added if type(net.answers[op]) is Failure]
-        doubtful = sum(added[op] for op in refused if net.sendings[op] > 1)  # as `StorageFull` says
-        assert total & ~doubtful == sum(amount for op, amount in added.items() if op not in refused)
+def put_another_key(net: Net, writer: str, store: str = NODE) -> int:
+    other = next(key for key in map(str, count()) if net.cores[writer].store_of(key) == store)
+    return net.do(writer, "write", other, delta(1, None, writer, 1, "lww"))
 
 
-@pytest.mark.parametrize("seed", [*range(30), 105, 138, 314])  # the last have shown defects
-def test_what_is_acknowledged_is_on_two_stores_and_what_is_refused_at_once_on_none(seed):
-    check(seed)
+def test_gossip_that_has_waited_for_its_ring_is_not_acknowledged_when_the_disk_refuses_it():
+    net = Net(2)
+    writer, store = net.client(NODE), net.cores["s2"]
+    net.ring = replace(net.ring, epoch=2)
+    net.tell_ring(NODE)
+    put = net.put(writer, {"first"})
+    disk = net.disk("s2")
+    disk.is_full = True
+    net.tell_ring("s2")
+    disk.is_full = False
+    put_another_key(net, writer)
+    assert KEY not in store.replica.records.live
+    assert put not in net.answers
 
 
-def test_no_gossip_is_acknowledged_behind_some_that_has_waited_in_vain_for_an_earlier_write():
-    """That counts as not taken: its sender must not drop it."""
-    fallout, heard = Fallout(), Send("s2", Heard(2, Told(1, 0, 0)))
-    assert fallout.sift(None, [heard]) == [heard]
-    fallout.lose([Persist(b"place", None, again=True)], Failure("StorageFull", "no room"))
-    assert fallout.sift(None, [heard]) == []
+def test_refused_gossip_is_not_acknowledged_either_if_a_client_has_brought_its_ring():
+    net = Net(2)
+    writer, store = net.client(NODE), net.cores["s2"]
+    disk = net.disk("s2")
+    net.ring = replace(net.ring, epoch=2)
+    net.tell_ring(NODE)
+    put = net.put(writer, "precious")
+    disk.is_full = True
+    net.wire.append((writer, "s2", pack(net.ring)))
+    net.run()
+    disk.is_full = False
+    put_another_key(net, writer)
+    assert (store.owners.epoch, KEY in store.replica.records.live, put in net.answers) == (2, False, False)
+    net.repeat(NODE)
+    assert net.in_the_end(put) == "precious"
 
 
-def test_a_deletion_frees_its_room_in_a_full_spill_file_though_another_value_cannot_leave_memory():
-    disk, replica = Disk(), ReplicaCore(Config(memory_bytes_max=10_000))
-    journal = Journal(replica, disk)
+def test_gossip_goes_on_though_a_repetition_has_waited_with_what_the_disk_refuses():
+    net = Net(2)
+    writer, disk = net.client(NODE), net.disk("s2")
+    net.slow = {("s2", NODE)}
+    net.put(writer, "first")
+    net.ring = replace(net.ring, epoch=2)
+    net.tell_ring(NODE)
+    net.repeat(NODE)
+    net.heal()
+    second = net.put(writer, "second")
+    disk.is_full = True
+    net.tell_ring("s2")
+    disk.is_full = False
+    net.repeat(NODE)
+    assert net.in_the_end(second) == "second"
 
-    def answers(message: Put | Delete) -> list[type]:
-        effects = journal.handle(Received("c1", message), 0.0)
-        return [type(each.message) for each in effects if type(each) is Send]
 
-    def put(req: int, key: str, size: int) -> list[type]:
-        return answers(Put(req, key, delta({str(req) * size}, None, "c1", req, "lww")))
+def test_gossip_goes_on_if_the_disk_has_only_refused_to_drop_a_stray():
+    net = Net(2)
+    writer, store = net.client(NODE), net.cores["s2"]
+    disk, single = net.disk("s2"), Members(net.stores, dict.fromkeys("abcdefghij", 1))
+    net.ring = replace(net.ring, epoch=2, current=single, former=[net.ring.current])
+    stray = next(key for key in single.factors if Owners(net.ring).of(key) == (NODE,))
+    net.do(writer, "write", stray, delta(1, None, writer, 1, "lww"))
+    net.put(writer, SMALL)
+    net.tell_ring()
+    net.slow = {(NODE, "s2")}
+    net.put(writer, SMALL)  # it changes nothing, but is told
+    net.wire, net.slow, net.ring = [], set(), replace(net.ring, epoch=3, former=[])
+    net.tell_ring(NODE)
+    net.repeat(NODE)
+    again = next(each for each in store._early if type(each.message) is Gossip)
+    disk.is_full = True
+    net._perform("s2", net.cores["s2"].handle_all([Received(NODE, net.ring), again], net.now))
+    disk.is_full = False
+    assert net.cores["s2"].unwritten == 1
+    net.run()
+    assert net.in_the_end(net.put(writer, {"later"})) == {"x", "later"}
 
-    assert put(1, "small", 500) + put(2, "a", 9800) + put(3, "b", 9000) == [PutReply] * 3
-    disk.limit = 0
-    assert put(4, "a", 500) == [Failed]
-    spilled = len(list(filter(None, disk.values())))
-    assert answers(Delete(5, "small", 9)) == [PutReply]
-    assert ("small" in replica.records.live, len(list(filter(None, disk.values())))) == (False, spilled - 1)
+
+@pytest.mark.parametrize("copies", [1, 2])
+def test_a_put_over_the_limit_is_refused_amid_a_handover_and_holds_up_no_other(copies):
+    net = Net(copies, others=1)
+    new = net.ring.live[-1]
+    net.disk(new).bytes_max = 10_000
+    net.slow = {(name, new) for name in net.stores}
+    net.move([*net.stores[1:], new])
+    large, small = net.put(net.client(new), "x" * 50_000), put_another_key(net, net.client(new), new)
+    net.heal()
+    net.repeat(new)  # gossip goes on behind what was taken back
+    assert net.in_the_end(large, small) is None
+    assert (net.answers[large].kind, type(net.answers[small])) == ("StorageFull", Entry)
+
+
+def test_a_put_that_has_taken_effect_is_not_refused_while_it_waits_again_for_a_full_disk():
+    net = Net(3, others=1)
+    writer, disk = net.client("s2"), net.disk("s2")
+    net.slow = {(NODE, "s2"), ("s3", "s2"), ("s4", "s2")}
+    put = net.put(writer, 1, "counter")
+    put_another_key(net, net.client("s3"), "s3")
+    net.move(["s2", "s3", "s4"])
+    disk.is_full, net.slow = True, {(NODE, "s2"), ("s4", "s2")}
+    net.run()
+    disk.is_full = False
+    net.heal()
+    net.resend(writer)
+    assert (net.in_the_end(put), type(net.answers[put])) == (1, Entry)
+
+
+def test_gossip_that_brings_nothing_new_is_not_acknowledged_if_what_had_brought_it_is_refused():
+    net = Net(2)
+    writer, reader, store = net.client(NODE), net.client("s2"), net.cores["s2"]
+    disk = net.disk("s2")
+    disk.is_full = True
+    put = net.put(writer, "precious")
+    net.slow = {(NODE, "s2")}
+    net.do(reader, "read", [KEY], {NODE: 1})
+    net.repeat(NODE)
+    net.deliver_at_once("s2")
+    net.heal()
+    assert (KEY in store.replica.records.live, put in net.answers) == (False, False)
+    disk.is_full = False
+    net.repeat(NODE)
+    assert net.in_the_end(put) == "precious"
+
+
+def test_a_put_that_is_refused_with_the_one_before_it_waits_for_its_pull_no_more():
+    net = Net(1, others=1)
+    disk = net.disk("s2")
+    net.slow = {(NODE, "s2")}
+    net.move(["s2"])
+    first, second = net.client("s2"), net.client("s2")
+    net.put(first, 1, "counter")
+    net.slow.add((second, "s2"))
+    put = net.put(second, 2, "counter")
+    net.wire = [each for each in net.wire if type(unpack(each[2])) is not Compared]
+    disk.is_full = True
+    net.deliver_at_once("s2")
+    disk.is_full = False
+    net.repeat("s2")
+    assert (net.in_the_end(put), net.answers[put].kind) == (None, "StorageFull")
+
+
+def test_a_refusal_does_not_count_once_the_put_has_gone_to_another_store():
+    net = Net(1, others=1)
+    writer, disk = net.client(NODE), net.disk(NODE)
+    disk.is_full, net.slow = True, {(NODE, writer), ("s2", writer)}
+    put = net.put(writer, 1, "counter")
+    net.move(["s2"])
+    net._perform(writer, net.cores[writer].handle(Received(NODE, net.ring), net.now))
+    assert (net.in_the_end(put), type(net.answers[put])) == (1, Entry)
+
+
+def test_gossip_that_brings_nothing_new_is_not_held_up_by_the_limit_of_the_disk():
+    net = Net(2)
+    net.disk("s2").bytes_max = 2000
+    writer, hasty = net.client(NODE), net.client("s2")
+    net.slow = {(NODE, "s2")}
+    put = net.put(writer, {"x"})
+    gossip, net.wire, net.slow = net.wire, [], set()
+    net.do(hasty, "read", [KEY], {NODE: 1})
+    net.do(hasty, "write", KEY, delta({"y" * 5000}, None, hasty, 5, "lww"), sync=False)
+    net.wire += gossip
+    assert net.in_the_end(put, put_another_key(net, writer)) == {"x", "y" * 5000}
+
+
+def test_a_deletion_that_has_pulled_is_not_refused_with_a_put_over_the_limit():
+    net = Net(1, others=1)
+    net.put(net.client(NODE), "old")
+    net.disk("s2").bytes_max = 2000
+    net.slow = {(NODE, "s2")}
+    net.move(["s2"])
+    comparisons, net.wire = net.wire, []
+    writer, deleter = net.client("s2"), net.client("s2")
+    net.do(writer, "read", [KEY], {})
+    net.deliver_at_once("s2")
+    put, deletion = net.put(writer, "y" * 5000), net.delete(deleter)
+    net.do(writer, "write", "j", delta("z" * 5000, None, writer, 9, "lww"))  # so the batch is too much
+    net.deliver_at_once("s2")
+    net.wire += comparisons
+    net.heal()
+    net.resend(deleter)
+    assert (net.in_the_end(), net.answers[put].kind, net.answers[deletion]) == (None, "StorageFull", None)

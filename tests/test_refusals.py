@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from cloudburst_runtime.anna.durable import version_place
+from cloudburst_runtime.anna.fallout import Fallout
 from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.partner import TIMER
 from cloudburst_runtime.anna.recovery import recover
@@ -17,16 +18,18 @@ from cloudburst_runtime.anna.steward import Steward
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.stored import Cold
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Received, Send, SetTimer, Timer
+from cloudburst_runtime.effects import Persist, Received, Send, SetTimer, Timer
 from cloudburst_runtime.errors import StorageFull
-from cloudburst_runtime.lattices.wrap import reveal
+from cloudburst_runtime.lattices.wrap import delta, reveal
 from cloudburst_runtime.messages import (
     Compare,
     Delete,
     Earlier,
     Failed,
+    Failure,
     Get,
     Gossip,
+    Heard,
     History,
     Keys,
     Members,
@@ -35,6 +38,7 @@ from cloudburst_runtime.messages import (
     RemoveStore,
     Ring,
     Settled,
+    Told,
     Wanted,
 )
 from cloudburst_runtime.scheduler.events import Spawn
@@ -326,3 +330,26 @@ def test_a_key_is_deleted_though_there_is_no_room_for_what_is_to_leave_memory() 
     disk.bytes_max = 0
     assert type(store.ask(Delete, "a", 9)) is PutReply
     assert store.replica.key_count == 1
+
+
+def test_no_gossip_is_acknowledged_behind_some_that_has_waited_in_vain_for_an_earlier_write() -> None:
+    """That counts as not taken: its sender must not drop it."""
+    fallout, heard = Fallout(), Send("s2", Heard(2, Told(1, 0, 0)))
+    assert fallout.sift(None, [heard]) == [heard]
+    fallout.lose([Persist(b"place", None, again=True)], Failure("StorageFull", "no room"))
+    assert fallout.sift(None, [heard]) == []
+
+
+def test_a_deletion_frees_its_room_in_a_full_spill_file_though_another_value_cannot_leave_memory() -> None:
+    disk = CountingDisk()
+    store = Store(disk, Config(memory_bytes_max=10_000))
+
+    def put(stamp: int, key: str, size: int) -> type:
+        return type(store.ask(Put, key, delta({str(stamp) * size}, None, "c1", stamp, "lww")))
+
+    assert [put(1, "small", 500), put(2, "a", 9800), put(3, "b", 9000)] == [PutReply] * 3
+    disk.bytes_max = sum(map(len, disk.data.values()))
+    assert put(4, "a", 500) is Failed
+    spilled = len(disk.data)
+    assert type(store.ask(Delete, "small", 9)) is PutReply
+    assert ("small" in store.replica.records.live, len(disk.data)) == (False, spilled - 1)
