@@ -42,11 +42,12 @@ class Net:
     So many ``others`` run besides, and own nothing.
     """
 
-    def __init__(self, copies: int, others: int = 0) -> None:
+    def __init__(self, copies: int, others: int = 0, config: Config | None = None) -> None:
+        config = self.config = config or Config()
         live = [NODE, *(f"s{number}" for number in range(2, copies + others + 1))]
         self.stores = live[:copies]
         self.ring = Ring(1, Members(self.stores), copies, live=live, born=len(live))
-        self.cores: dict[str, Any] = {name: StoreCore(Config(), ReplicaCore(Config(), name)) for name in live}
+        self.cores: dict[str, Any] = {name: StoreCore(config, ReplicaCore(config, name)) for name in live}
         self.wire = [(NODE, name, pack(self.ring)) for name in live]
         self.slow: set[tuple[str, str]] = set()
         self.answers: dict[int, Any] = {}

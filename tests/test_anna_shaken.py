@@ -19,6 +19,7 @@ from cloudburst_runtime.effects import Received, Send, SetTimer, Timer
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.lattices.wrap import delta, reveal
 from cloudburst_runtime.messages import (
+    Delete,
     Failure,
     Members,
     Put,
@@ -35,11 +36,11 @@ STEPS, ADDITIONS_MAX, ROUNDS_TO_HEAL = 250, 55, 60
 class Shaken(Net):
     """``additions``: key and amount by operation; ``sendings``: how often each was sent."""
 
-    def __init__(self, seed: int) -> None:
+    def __init__(self, seed: int, config: Config | None = None) -> None:
         self.random = Random(seed)
         self.timers: dict[tuple[str, str], float] = {}
         self.sendings: Counter[int] = Counter()
-        super().__init__(self.random.choice([1, 2, 2, 3]), others=self.random.choice([1, 2]))
+        super().__init__(self.random.choice([1, 2, 2, 3]), self.random.choice([1, 2]), config)
         self.copies, self.live = len(self.stores), self.ring.live
         self.bare = {name: self.cores[name] for name in self.live}
         self.disks = {name: self.disk(name) for name in self.live}
@@ -51,7 +52,7 @@ class Shaken(Net):
         for effect in effects:
             if type(effect) is SetTimer:
                 self.timers[who, effect.key] = effect.due
-            elif type(effect) is Send and type(effect.message) is Put:
+            elif type(effect) is Send and type(effect.message) in (Put, Delete):
                 request = self.cores[who]._outbox.open.get(effect.message.req)
                 self.sendings[request and request.op] += 1
         super()._perform(who, effects)
@@ -101,8 +102,14 @@ class Shaken(Net):
     def deliver(self) -> None:
         if not self.wire:
             return
-        to, answered = self.random.choice(self.wire)[1], set(self.answers)
+        to = self.random.choice(self.wire)[1]
         batch, self.now = self._batch(to), self.now + 0.01
+        self.take(to, batch)
+        if self.ring.former and self.settled[self.ring.epoch].issuperset(self.live):
+            self.announce(former=[])
+
+    def take(self, to: str, batch: list[Received]) -> None:
+        answered = set(self.answers)
         if to in self.disks:
             self._perform(to, self.cores[to].handle_all(batch, self.now))
         else:
@@ -112,8 +119,6 @@ class Shaken(Net):
             key, amount = self.additions[op]
             having = [name for name in self.live if self.total(name, key) & amount]
             assert type(self.answers[op]) is Failure or len(having) >= min(self.copies, 2), (op, having)
-        if self.ring.former and self.settled[self.ring.epoch].issuperset(self.live):
-            self.announce(former=[])
 
     def _batch(self, to: str) -> list[Received]:
         """Each link keeps its order. What is for the node's membership ends here."""
@@ -140,14 +145,18 @@ class Shaken(Net):
                 self.deliver()
 
 
-def check(seed: int) -> None:
-    net = Shaken(seed)
+def shake(net: Shaken) -> None:
+    """Take many steps, and give all room and time to come to rest."""
     for _ in range(STEPS):
         net.step()
     net.make_room()
     assert not net.ring.former, "the keys are never handed over"
     assert all(store.exchange.due is None for store in net.bare.values()), "gossip is stuck"
     assert net.answers.keys() >= net.additions.keys()
+
+
+def check(seed: int) -> None:
+    shake(net := Shaken(seed))
     for key in KEYS:
         [total] = {net.total(name, key) for name in Owners(net.ring).of(key)}
         added = {op: amount for op, (its, amount) in net.additions.items() if its == key}

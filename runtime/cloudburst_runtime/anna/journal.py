@@ -10,7 +10,8 @@ event was to send is dropped, as if the network had lost it, and the core hears 
 change back and refuses the request. Later events of the batch that have seen the change fall with it
 (`fallout`). What was answered already, since nobody waited, is *refused*: it is kept and tried again, and
 until the disk has it, everybody waits, so that who writes hears of a full disk.
-A read that lets values leave memory is answered also if there is no room for them: they stay.
+A read that lets values leave memory is answered also if there is no room for them: they stay. Nor does
+anything fail for a spare removal, which needs room too on a disk that is quite full: that is tried again.
 
 A `Journal` wraps a core and is one. What it asks of the disk is `Storage`, real or simulated; without one, it
 makes one when it is first needed (for values that do not fit into memory).
@@ -321,15 +322,13 @@ class Journal:
 
     def _judge(self, group: _Group, fallout: Fallout) -> _Verdict:
         """Write what one event persists, unless it rests on a version that is to be taken back."""
-        event, effects, persists = group.event, group.effects, group.persists
+        event, effects, persists = group.event, group.effects, self._tidied(group.persists)
         again = event if type(event) is Received and type(event.message) in REPEATABLE else None
         failure = fallout.under(event, persists)
         if failure is None and persists:
             moved = any(persist.moved for persist in persists)
             failure = self._write({persist.place: persist.record for persist in persists}, moved)
             again = again if failure is None else None
-            if failure is not None and self._removes_alone(persists):
-                persists = [persist for persist in persists if persist.spare]
         if failure is None:
             kept = fallout.sift(event, effects)
             return _Verdict(kept, None, again if len(kept) < len(effects) else None)
@@ -340,11 +339,13 @@ class Journal:
         unsent = tuple(effect for effect in effects if type(effect) is Send)
         return _Verdict(kept, Unwritten(event, persists, failure, unsent), again)
 
-    def _removes_alone(self, persists: list[Persist]) -> bool:
-        """Whether there are only removals besides what is spare, and these could be written by themselves."""
-        needed = {persist.place: persist.record for persist in persists if not persist.spare}
-        is_mixed = bool(needed) and any(persist.spare for persist in persists)
-        return is_mixed and all(each is None for each in needed.values()) and self._write(needed) is None
+    def _tidied(self, persists: list[Persist]) -> list[Persist]:
+        """Make the removals that are spare, now or when the disk lets us; return what is left to write."""
+        gone = {each.place: None for each in persists if each.spare and each.record is None}
+        if refused := self._write_most(_by_key(gone)):
+            self.unwritten += 1
+            self._refused.update(refused)
+        return [each for each in persists if each.place not in gone]
 
 
 def _nbytes(record: Any) -> int:

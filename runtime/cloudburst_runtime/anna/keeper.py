@@ -83,6 +83,7 @@ class Keeper:
         self._begun: list[Persist] = []
         self._life = 1
         self._latest: tuple[Change, ...] = ()
+        """Until `shrink`, the change that is undone if no value can leave for it: never a deletion."""
         self._full = False  # a read could not let values leave, and nothing has changed since
 
     # ------------------------------------------------------------ the beginning
@@ -136,14 +137,21 @@ class Keeper:
                 self._older[key] = None
         elif key in self._heavy or change.beside:
             self._weigh(key)
-        if self._bytes_max is not None and self._records.warm_bytes > self._bytes_max:
-            self._latest = () if record.lattice is None else (change,)  # until `shrink`; a deletion stays
         if self._durable:
             return self._lasting(change, sync, moved, part)
+        is_over = self._bytes_max is not None and self._records.warm_bytes > self._bytes_max
+        before, self._latest = self._latest, (change,) if is_over and record.lattice is not None else ()
         if not self._written and not self._damaged:  # there is nothing on disk
             return []
-        gone = [version_place(other, version.seq) for other, version in change.dropped]
-        return self._remove([*gone, *self._damaged.pop(key, ())])
+        return self._cleared(before if self._latest else (*before, change), spare=True)
+
+    def _cleared(self, changes: Iterable[Change], spare: bool) -> list[Persist]:
+        """Without a ``state_dir``: remove what was written of the versions that these have ended."""
+        places: list[bytes] = []
+        for change in changes:
+            places += [version_place(key, version.seq) for key, version in change.dropped]
+            places += self._damaged.pop(change.key, ())
+        return self._remove(places, spare)
 
     def _lasting(self, change: Change, sync: bool, moved: bool, part: AnyLattice | None) -> list[Persist]:
         """With a ``state_dir``: write the versions that have come, and remove those that have gone."""
@@ -168,11 +176,10 @@ class Keeper:
             effects.append(Persist(HERE, self._here(), sync))
         return effects
 
-    def _remove(self, places: list[bytes]) -> list[Persist]:
+    def _remove(self, places: list[bytes], spare: bool) -> list[Persist]:
         """Have nothing under these places any more; without a ``state_dir``, only some were written."""
-        return [
-            Persist(place, None) for place in places if self._durable or self._written.pop(place, 0) is None
-        ]
+        there = [place for place in places if self._durable or self._written.pop(place, 0) is None]
+        return [Persist(place, None, spare=spare) for place in there]
 
     def secured(self, key: str, moved: bool = False) -> list[Persist]:
         """What is to wait until the current version of a key, or its deletion, is on disk; ``moved`` as of
@@ -187,11 +194,13 @@ class Keeper:
         for key, version in versions:
             places.append(version_place(key, version.seq))
             self._weigh(key)
-        return self._remove(places)
+        return self._remove(places, spare=True)
 
     def take_back(self, event: Unwritten) -> None:
         """What could not be written has not happened."""
         for persist in reversed(event.persists):
+            if persist.record is None and not self._durable:
+                self._written[persist.place] = None
             for done in reversed(persist.undo or ()):
                 if isinstance(done, Change):
                     self._records.undo(done)
@@ -263,7 +272,11 @@ class Keeper:
     def shrink(self, moved: bool = False, stays: bool = False) -> list[Persist]:
         """Let values leave memory if there are too many; without room, the latest change is undone, unless it
         ``stays``."""
-        undo, self._latest = () if stays else self._latest, ()
+        latest, self._latest = self._latest, ()
+        effects = self._let_leave(() if stays else latest, moved)
+        return [*self._cleared(latest, spare=stays or not effects), *effects] if latest else effects
+
+    def _let_leave(self, undo: tuple[Change, ...], moved: bool) -> list[Persist]:
         wanted = tiers.excess(self._records.warm_bytes, self._bytes_max)
         if not wanted:
             return []

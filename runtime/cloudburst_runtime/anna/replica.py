@@ -452,7 +452,7 @@ class ReplicaCore:
     def make_room(self) -> list[Persist]:
         """Let values leave memory once all of another store's message is merged: until then, what was loaded
         for it must stay."""
-        return self.keeper.shrink(moved=True) if self.records.warm_bytes > self._warm_bytes_max else []
+        return self.keeper.shrink(moved=True)
 
     def discard(self, key: str) -> list[Effect]:
         """Keep nothing of the key: other stores do."""

@@ -218,7 +218,7 @@ class StoreCore(Surveyor):
         elif isinstance(asked, Received) and (self._is_store(asked.peer) or type(asked.message) is Ring):
             if isinstance(asked.message, Gossip):
                 self.exchange.untake(asked.peer, asked.message.told.number)
-            elif isinstance(asked.message, Ring) and any(each.record is not None for each in event.persists):
+            elif isinstance(asked.message, Ring):
                 for store, number in self._taken_with.pop(asked.message.epoch, ()):
                     self.exchange.untake(store, number)
             self.reconciler.begin_again(now)
