@@ -4,6 +4,8 @@ Law: this file moves bytes; what they mean is `anna.durable`'s business. A commi
 the system is told to write out (``fdatasync``), so that it survives the end of every process and of the
 machine. LMDB never writes over a page that is in use, so what was there before stays until the end.
 
+What makes the records grow is refused while the disk still has room to delete them (`reserve`).
+
 LMDB trusts what it reads, so a file is looked through first (`pages`). One that is damaged is put aside, what
 is intact in it goes into a new one, and all that is said (`faults`).
 
@@ -27,13 +29,14 @@ from cloudburst_runtime.anna.logs import Packed
 from cloudburst_runtime.errors import StorageError, StorageFull
 from cloudburst_runtime.shell import pages
 from cloudburst_runtime.shell.names import DATA_NAME
+from cloudburst_runtime.shell.reserve import Reserve
 
 NEW_NAME, LOCK_NAME, ASIDE_PREFIX = "new.mdb", "cloudburst-nb.lock", "damaged-"
 MAP_BYTES_MIN = 1 << 30
 """The file may become so large before the map, which only takes addresses, must grow."""
 PAGE_BYTES = 4096
 PID_BYTES_MAX = 20
-RESERVE_BYTES = 1 << 22
+SLACK_BYTES = 1 << 22
 """What a file that has reached its limit may take more, so that something can be deleted."""
 FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 COPY_RECORDS_MAX = 10_000
@@ -61,7 +64,7 @@ class LmdbStorage:
     Raises
     ------
     StorageError
-        If it cannot be opened.
+        If it cannot be opened; `StorageFull` if that is for want of room.
 
     Examples
     --------
@@ -86,6 +89,7 @@ class LmdbStorage:
         self._path = os.path.join(directory, DATA_NAME)
         self._bytes_max = bytes_max
         self._sync = sync
+        self._reserve = Reserve(self._path)
         try:
             os.makedirs(directory, mode=0o700, exist_ok=True)
             with contextlib.suppress(FileNotFoundError):
@@ -95,11 +99,12 @@ class LmdbStorage:
             self._env = self._open(self._path)
             self._main = self._env.open_db(None)
         except (OSError, lmdb.Error) as error:
-            raise StorageError(f"the store in {directory} cannot be opened: {error}") from error
+            kind = StorageFull if _says_full(error) else StorageError
+            raise kind(f"the store in {directory} cannot be opened: {error}") from error
 
     def _open(self, path: str) -> lmdb.Environment:
         size = os.path.getsize(path) if os.path.exists(path) else 0
-        limit = self._bytes_max + RESERVE_BYTES if self._bytes_max is not None else 0
+        limit = self._bytes_max + SLACK_BYTES if self._bytes_max is not None else 0
         return lmdb.open(
             path,
             map_size=max(limit or MAP_BYTES_MIN, 2 * size),
@@ -151,7 +156,7 @@ class LmdbStorage:
         bytes_max = None if beyond else self._bytes_max
         while True:
             try:
-                self._commit(changes, bytes_max)
+                self._commit(changes, bytes_max, beyond)
                 return
             except lmdb.MapFullError:
                 if bytes_max is not None:
@@ -162,9 +167,9 @@ class LmdbStorage:
                     raise self._full(str(error)) from error
                 raise StorageError(f"{self._path} cannot be written: {error}") from error
 
-    def _commit(self, changes: Packed, bytes_max: int | None) -> None:
+    def _commit(self, changes: Packed, bytes_max: int | None, beyond: bool) -> None:
         with self._env.begin(write=True) as transaction:
-            before = 0 if bytes_max is None else self._used(transaction)
+            before, written = self._used(transaction), 0
             # Removals first: else a full page is split for a deletion's record, and the limit refuses that.
             for place, data in changes.items():
                 if data is None:
@@ -172,8 +177,12 @@ class LmdbStorage:
             for place, data in changes.items():
                 if data is not None:
                     transaction.put(place, data)
-            if bytes_max is not None and self._used(transaction) > max(before, bytes_max):
+                    written += len(data)
+            after = self._used(transaction)
+            if bytes_max is not None and after > max(before, bytes_max):
                 raise lmdb.MapFullError("over the limit")
+            if after > before and not self._reserve.is_left_by(max(after, before + written), beyond):
+                raise self._full(os.strerror(errno.ENOSPC))
 
     def _used(self, transaction: lmdb.Transaction) -> int:
         """How many bytes the pages of the records have."""
@@ -182,11 +191,11 @@ class LmdbStorage:
 
     def _is_full(self, error: lmdb.Error, changes: Packed) -> bool:
         """Whether the disk is: LMDB calls a write that was cut short an input/output error."""
-        if any(os.strerror(code) in str(error) for code in FULL):
+        if _says_full(error):
             return True
         wanted = sum(len(data) + PAGE_BYTES for data in changes.values() if data is not None)
         room = os.statvfs(os.path.dirname(self._path))
-        return os.strerror(errno.EIO) in str(error) and room.f_bavail * room.f_frsize < wanted + RESERVE_BYTES
+        return os.strerror(errno.EIO) in str(error) and room.f_bavail * room.f_frsize < wanted + SLACK_BYTES
 
     def _full(self, why: str) -> StorageFull:
         return StorageFull(f"there is no room for this in {self._path}: {why}; delete keys, or give it more")
@@ -246,6 +255,10 @@ class LmdbStorage:
         while os.path.exists(self._beside(f"{ASIDE_PREFIX}{number}.mdb")):
             number += 1
         return self._beside(f"{ASIDE_PREFIX}{number}.mdb")
+
+
+def _says_full(error: Exception) -> bool:
+    return any(os.strerror(code) in str(error) for code in FULL)
 
 
 def claim(directory: str, user: str = "runtime") -> io.FileIO:

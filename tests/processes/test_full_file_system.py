@@ -1,0 +1,105 @@
+"""A file system that is really full: a small one, which only the program of each test sees."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+import tempfile
+import textwrap
+from collections.abc import Iterator
+
+import pytest
+
+pytestmark = pytest.mark.processes
+
+MOUNTED = 'mount -t tmpfs -o size=6m tmpfs "$0" && cd "$0" && exec "$@"'
+
+BEGINNING = """
+import contextlib, os
+import cloudburst_nb as cb
+from cloudburst_nb.errors import StorageFull
+
+def put_until_refused(*sizes):
+    keys = []
+    for size in sizes:
+        with contextlib.suppress(StorageFull):
+            while True:
+                cb.put(key := f"k{len(keys)}", key.ljust(size))
+                keys.append(key)
+                assert len(keys) < 20_000, "the disk does not fill"
+    return keys
+
+def fill_the_rest():
+    with contextlib.suppress(OSError), open("filler", "wb", buffering=0) as file:
+        while True:
+            file.write(bytes(4096))
+"""
+
+
+@pytest.fixture
+def folder() -> Iterator[str]:
+    """Below a path as long as pytest's, a runtime would not make its directory."""
+    with tempfile.TemporaryDirectory(dir="/tmp") as path:
+        yield path
+
+
+def run(folder: str, program: str) -> None:
+    within = ["unshare", "--map-root-user", "--mount", "sh", "-c", MOUNTED, folder]
+    if subprocess.run(["env", *within, "true"], capture_output=True, check=False).returncode:
+        pytest.skip("no file system can be mounted here")
+    command = [*within, sys.executable, "-c", BEGINNING + textwrap.dedent(program)]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=150, check=False)
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_keys_can_be_deleted_when_they_have_filled_the_disk(folder, restarts):
+    run(
+        folder,
+        f"""
+        cb.up(executors=1, state_dir="state")
+        keys = put_until_refused(1_000_000, 20_000, 1_000, 10)
+        fill_the_rest()
+        if {restarts}:
+            cb.down()
+            fill_the_rest()
+            cb.up(executors=1, state_dir="state")
+        assert cb.get("k0") == "k0".ljust(1_000_000)
+        for key in keys:
+            cb.delete(key)
+        assert cb.keys() == []
+        assert len(put_until_refused(1_000_000)) >= 2
+        cb.down()
+        """,
+    )
+
+
+def test_puts_to_two_stores_are_refused_before_either_cannot_take_what_the_other_has(folder):
+    run(
+        folder,
+        """
+        cb.up(executors=1, state_dir="state", stores=2, replication=2)
+        cb.replicate("k0", 2)  # it waits until both stores are there
+        keys = put_until_refused(100_000, 3_000)
+        for key in keys:
+            cb.delete(key)
+        assert keys and cb.keys() == []
+        cb.down()
+        """,
+    )
+
+
+def test_a_spill_file_that_cannot_be_made_is_a_full_disk_and_is_made_when_there_is_room(folder):
+    run(
+        folder,
+        """
+        os.environ["XDG_RUNTIME_DIR"] = os.getcwd()
+        cb.up(executors=1, store_memory=50_000)
+        fill_the_rest()
+        keys = put_until_refused(20_000)
+        os.remove("filler")
+        cb.put("more", "x" * 40_000)
+        assert [cb.get(key) for key in keys] == [key.ljust(20_000) for key in keys] != []
+        cb.down()
+        """,
+    )
