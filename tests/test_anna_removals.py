@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+from unittest.mock import patch
+
 import pytest
 from msgspec.structs import replace
 
 from cloudburst_runtime.anna import journal
 from cloudburst_runtime.anna.durable import is_version, key_of
+from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Timer
+from cloudburst_runtime.effects import Received, Timer
 from cloudburst_runtime.ids import NODE
-from cloudburst_runtime.messages import Delete, Failed, Put, PutReply
+from cloudburst_runtime.messages import Delete, Failed, Members, Put, PutReply, Ring
 from tests.owners_world import KEY, FillingDisk, Net
 from tests.stored import Store
 from tests.test_logs import element
@@ -59,6 +62,37 @@ def test_a_read_without_room_takes_back_no_put_for_which_an_old_result_had_made_
     disk.is_full = True
     assert store.text("a") == "a" * 2_000
     assert store.text("result/c1/2") == "2" * 2_000
+
+
+def test_to_try_again_takes_one_transaction_however_many_removals_wait():
+    store = Store(disk := FillingDisk(), SPILLING)
+    keys = [f"k{number}" for number in range(200)]
+    for key in keys:
+        store.put(key, 1, "x" * 2_000)
+    disk.is_full = True
+    for key in keys:
+        store.ask(Delete, key, 9)
+    with patch.object(disk, "write", wraps=disk.write) as write:
+        [timer] = store.journal.handle(Timer(journal.TIMER), 1.0)
+        assert (write.call_count, timer.key) == (1, journal.TIMER)
+        disk.is_full = False
+        assert store.journal.handle(Timer(journal.TIMER), 2.0) == []
+        assert write.call_count < 12
+    assert keys_on(disk) == []
+
+
+@pytest.mark.parametrize("has_ring", [False, True])
+def test_a_result_is_not_refused_once_an_old_one_has_made_way_for_it(has_ring):
+    config = replace(SPILLING, results_max=1)
+    store = Store(disk := FillingDisk(), config)
+    store.journal.core = StoreCore(config, store.replica)
+    if has_ring:
+        store.journal.handle(Received(NODE, Ring(1, Members([NODE]), 1, live=[NODE], born=1)), 0.0)
+    store.put("result/c1/1", 1, "small")
+    store.put("a", 2, "a" * 2_000)
+    disk.is_full = True
+    assert type(store.put("result/c1/2", 3, "b" * 2_000)) is PutReply
+    assert sorted(store.replica.records.live) == ["a", "result/c1/2"]
 
 
 def test_a_key_that_others_keep_now_leaves_the_disk_when_that_has_room():

@@ -11,7 +11,7 @@ change back and refuses the request. Later events of the batch that have seen th
 (`fallout`). What was answered already, since nobody waited, is *refused*: it is kept and tried again, and
 until the disk has it, everybody waits, so that who writes hears of a full disk.
 A read that lets values leave memory is answered also if there is no room for them: they stay. Nor does
-anything fail for a spare removal, which needs room too on a disk that is quite full: that is tried again.
+anything fail for a spare removal, which needs room too on a disk that is quite full: that is `litter`.
 
 A `Journal` wraps a core and is one. What it asks of the disk is `Storage`, real or simulated; without one, it
 makes one when it is first needed (for values that do not fit into memory).
@@ -28,6 +28,7 @@ from msgspec.structs import replace
 
 from cloudburst_runtime.anna.durable import Damaged, key_of
 from cloudburst_runtime.anna.fallout import REPEATABLE, Fallout, request_of
+from cloudburst_runtime.anna.litter import Litter
 from cloudburst_runtime.anna.logs import Growth, Logs, Storage, read
 from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.effects import (
@@ -133,6 +134,7 @@ class Journal:
         self._grown: dict[bytes, Growth] = {}  # how some of both came about
         self._rooms: dict[bytes, float] = {}  # how much more these may grow before they count whole
         self._refused: dict[bytes, Any] = {}  # what was acknowledged, and then could not be written
+        self._litter = Litter()
         self._armed = False
 
     def start(self, now: Millis) -> list[Any]:
@@ -164,6 +166,7 @@ class Journal:
 
     def flush(self) -> None:
         """Write what nobody waits for, as far as there is room: this is the end."""
+        self._sweep()
         self._write_most(_by_key({**self._refused, **self._staged}))
 
     # ------------------------------------------------------------ before the disk
@@ -219,6 +222,8 @@ class Journal:
     # ------------------------------------------------------------ the disk, and after
 
     def _settle(self, groups: list[_Group], now: Millis, flush: bool = False) -> list[Any]:
+        if flush:
+            self._sweep()
         if flush and self._refused:
             self._write_most(_by_key(self._refused))
         batch, self._batch = self._batch, {}
@@ -234,7 +239,7 @@ class Journal:
             elif batch and self._stage(batch, persists) > STAGED_BYTES_MAX:
                 self._armed = True
                 groups.append(_Group(None, [SetTimer(TIMER, now)], []))
-        if (self._staged or self._refused) and not self._armed:
+        if not self._armed and (self._staged or self._refused or self._litter):
             groups.append(self._later(now))
         if len(groups) == 1:
             return groups[0].effects
@@ -316,13 +321,13 @@ class Journal:
         effects = [effect for verdict in verdicts for effect in verdict.effects]
         for event in again:
             effects += self.handle(event, now)
-        if self._refused and not self._armed:
+        if (self._refused or self._litter) and not self._armed:
             effects += self._later(now).effects
         return effects
 
     def _judge(self, group: _Group, fallout: Fallout) -> _Verdict:
         """Write what one event persists, unless it rests on a version that is to be taken back."""
-        event, effects, persists = group.event, group.effects, self._tidied(group.persists)
+        event, effects, persists = group.event, group.effects, self._remove_spares(group.persists)
         again = event if type(event) is Received and type(event.message) in REPEATABLE else None
         failure = fallout.under(event, persists)
         if failure is None and persists:
@@ -339,13 +344,25 @@ class Journal:
         unsent = tuple(effect for effect in effects if type(effect) is Send)
         return _Verdict(kept, Unwritten(event, persists, failure, unsent), again)
 
-    def _tidied(self, persists: list[Persist]) -> list[Persist]:
+    def _remove_spares(self, persists: list[Persist]) -> list[Persist]:
         """Make the removals that are spare, now or when the disk lets us; return what is left to write."""
-        gone = {each.place: None for each in persists if each.spare and each.record is None}
-        if refused := self._write_most(_by_key(gone)):
-            self.unwritten += 1
-            self._refused.update(refused)
-        return [each for each in persists if each.place not in gone]
+        gone = {each.place: None for each in persists if _is_litter(each)}
+        if not gone:
+            return persists
+        for place in gone:
+            self._refused.pop(place, None)
+        self._litter.add(_by_key(gone))
+        self._sweep()
+        self.unwritten += bool(self._litter)
+        left = (each for each in persists if not _is_litter(each))
+        return [replace(each, record=None) if each.place in gone else each for each in left]
+
+    def _sweep(self) -> None:
+        self._litter.sweep(lambda removals: self._write(removals) is None)
+
+
+def _is_litter(persist: Persist) -> bool:
+    return persist.spare and persist.record is None
 
 
 def _nbytes(record: Any) -> int:

@@ -6,7 +6,8 @@ only one that takes it away again.
 
 With a ``state_dir`` every version is on disk, and a value leaves memory by being forgotten. Without, nothing
 is; then a value that must leave is written at that moment, to a file that ends with the runtime. If that has
-no room, whoever writes is refused. Who reads is not: until the next change, only what is on disk leaves.
+no room, the put that was the event's last change is refused. A deletion is not, nor a write that was left.
+Nor is who reads: until the next change, only what is on disk leaves.
 """
 
 from __future__ import annotations
@@ -83,7 +84,8 @@ class Keeper:
         self._begun: list[Persist] = []
         self._life = 1
         self._latest: tuple[Change, ...] = ()
-        """Until `shrink`, the change that is undone if no value can leave for it: never a deletion."""
+        """Without a ``state_dir`` and until `shrink`, the change that is undone if no value can leave for it,
+        as an ``undo``: never a deletion. What it has ended is not removed before."""
         self._full = False  # a read could not let values leave, and nothing has changed since
 
     # ------------------------------------------------------------ the beginning
@@ -143,7 +145,8 @@ class Keeper:
         before, self._latest = self._latest, (change,) if is_over and record.lattice is not None else ()
         if not self._written and not self._damaged:  # there is nothing on disk
             return []
-        return self._cleared(before if self._latest else (*before, change), spare=True)
+        staying = before if self._latest else (*before, change)
+        return self._cleared(staying, spare=True)
 
     def _cleared(self, changes: Iterable[Change], spare: bool) -> list[Persist]:
         """Without a ``state_dir``: remove what was written of the versions that these have ended."""

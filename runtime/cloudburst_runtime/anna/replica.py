@@ -187,7 +187,9 @@ class ReplicaCore:
         if left is not None:
             return self._take_left(event.peer, left)
         effects = handler(event.peer, message)
-        if self.records.results.too_many and self.deltas is None:
+        if self.records.results.too_many:
+            if self.deltas is not None:  # other stores are to be told: `StoreCore` goes on, in the same order
+                return effects
             effects += self.expire()
         if self.records.warm_bytes > self._warm_bytes_max and not amid:
             effects += self.keeper.shrink()

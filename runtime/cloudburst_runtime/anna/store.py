@@ -186,7 +186,8 @@ class StoreCore(Surveyor):
         effects = handler(event.peer, event.message, now)
         if records.results.too_many:
             effects += self._expire(now)
-        if kind in BETWEEN_STORES:
+            effects += self.replica.keeper.shrink(moved=kind in BETWEEN_STORES)
+        elif kind in BETWEEN_STORES:
             effects += self.replica.make_room()
         if kind in ROUTINE and self._armed is not None and self._armed <= now + self._soonest_ms:
             return effects  # to find what is due first is to look at all that waits, which may be thousands
