@@ -277,6 +277,20 @@ def test_an_executor_for_whose_threads_there_is_no_room_says_so(name, alone, tmp
         cb.function(os.getpid)().get(LIMIT)
 
 
+def test_an_executor_for_whose_socket_there_is_no_room_says_so(alone, tmp_path, monkeypatch):
+    (tmp_path / "no_inodes.py").write_text(
+        "import errno, os, socket\n"
+        "def bind(sock, path, bind=socket.socket.bind):\n"
+        "    if os.path.basename(path).startswith('e'):\n"
+        "        raise OSError(errno.ENOSPC, 'No space left on device')\n"
+        "    bind(sock, path)\n"
+        "socket.socket.bind = bind\n"
+    )
+    monkeypatch.syspath_prepend(tmp_path)
+    with cb.up(executors=1, preload=["no_inodes"]), pytest.raises(RuntimeUnavailable, match="No space left"):
+        cb.function(os.getpid)().get(LIMIT)
+
+
 def test_a_client_for_whose_thread_there_is_no_room_says_so_and_leaves_nothing_open(alone, monkeypatch):
     def refuse(thread):
         raise RuntimeError("can't start new thread")

@@ -370,7 +370,7 @@ class Supervisor:
             self.ceiling.impose()
         try:
             ExecutorProcess(self.directory, name, self.config, self.slates[name], self.board).run()
-        except NoThread as error:
+        except (NoThread, OSError) as error:
             self.slates[name].give_up(str(error))
             raise
 
