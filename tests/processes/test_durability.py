@@ -473,6 +473,15 @@ def test_durability_is_asked_for_per_put_and_per_client(tmp_path: Path) -> None:
     assert cb.get("k") == 51, "an orderly end writes what was not waited for"
 
 
+def test_an_orderly_end_writes_what_was_acknowledged_though_it_is_over_the_limit(tmp_path: Path) -> None:
+    cb.up(executors=1, state_dir=tmp_path, durability="memory", disk_limit=300_000)
+    cb.put("k", "x" * 500_000)
+    cb.down()
+    cb.up(executors=1, state_dir=tmp_path, disk_limit=300_000)
+    assert cb.get("k") == "x" * 500_000
+    cb.delete("k")
+
+
 @pytest.mark.parametrize("store", ["node", "s2"])
 def test_the_owner_is_told_of_a_store_that_had_to_be_killed_at_the_end(tmp_path, monkeypatch, store) -> None:
     (tmp_path / "hasty.py").write_text(f"import {zygote.__name__} as it; it.SAVE_MILLISECONDS_MAX = 300")

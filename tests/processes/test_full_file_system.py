@@ -89,6 +89,26 @@ def test_puts_to_two_stores_are_refused_before_either_cannot_take_what_the_other
     )
 
 
+@pytest.mark.parametrize("owner", ["node", "s2"])
+def test_down_warns_if_the_disk_has_no_room_for_what_was_acknowledged(folder, owner):
+    run(
+        folder,
+        f"""
+        import pytest
+        from cloudburst_runtime.anna.owners import Owners
+        from cloudburst_runtime.messages import Members, Ring
+        cb.up(executors=1, state_dir="state", durability="memory", stores=2, replication=1)
+        cb.replicate("any", 1)  # it waits until both stores are there
+        owners = Owners(Ring(1, Members(["node", "s2"]), 1))
+        key = next(key for key in map(str, range(99)) if owners.of(key) == ({owner!r},))
+        fill_the_rest()
+        cb.put(key, bytes(3_000_000))
+        with pytest.warns(RuntimeWarning, match="no room"):
+            cb.down()
+        """,
+    )
+
+
 def test_a_spill_file_that_cannot_be_made_is_a_full_disk_and_is_made_when_there_is_room(folder):
     run(
         folder,

@@ -164,10 +164,10 @@ class Journal:
                 groups.append(self._group(event, self.core.handle(event, now), now))
         return self._settle(groups, now, flush)
 
-    def flush(self) -> None:
-        """Write what nobody waits for, as far as there is room: this is the end."""
+    def flush(self) -> bool:
+        """This is the end: write what was acknowledged, beyond any limit; whether the disk has taken all."""
         self._sweep()
-        self._write_most(_by_key({**self._refused, **self._staged}))
+        return not self._write_most(_by_key({**self._refused, **self._staged}), beyond=True)
 
     # ------------------------------------------------------------ before the disk
 
@@ -291,15 +291,15 @@ class Journal:
                 self._refused.pop(place, None)
         return None
 
-    def _write_most(self, units: list[dict[bytes, Any]]) -> dict[bytes, Any]:
+    def _write_most(self, units: list[dict[bytes, Any]], beyond: bool = False) -> dict[bytes, Any]:
         """Write as many of these as there is room for, each whole or not at all; the others come back."""
         together = {place: record for unit in units for place, record in unit.items()}
-        if not together or self._write(together) is None:
+        if not together or self._write(together, beyond) is None:
             return {}
         if len(units) == 1:
             return together
         half = len(units) // 2
-        return {**self._write_most(units[:half]), **self._write_most(units[half:])}
+        return {**self._write_most(units[:half], beyond), **self._write_most(units[half:], beyond)}
 
     def _one_by_one(self, groups: list[_Group], now: Millis) -> list[Any]:
         """The batch cannot be written: write what can be, in order; the rest is taken back, in reverse."""

@@ -39,8 +39,8 @@ SOCKET_PATH_BYTES_MAX = 100
 """A unix socket's path has at most 107 bytes; the longest name in a runtime's directory has 7."""
 
 UNSAVED = (
-    "a store was killed at the runtime's end, as it took too long to write to the state_dir: the latest puts "
-    'with durability="memory" may be lost. Those with durability="disk" are safe'
+    "at the runtime's end a store had no room in the state_dir, or was killed as it took too long to write "
+    'there: the latest puts with durability="memory" may be lost. Those with durability="disk" are safe'
 )
 
 PRELUDE = "import datetime, pickle, signal, socket; gc.collect()"

@@ -116,6 +116,7 @@ class Supervisor:
         self.children: dict[int, str] = {}
         self.pids: dict[str, int] = {}
         self.reasons: dict[str, str] = {}
+        self.has_unsaved = False
         self.watchdog = Watchdog()
         self.slates: dict[str, Slate] = {}
         self.board = Board()
@@ -390,6 +391,8 @@ class Supervisor:
             if not name:
                 continue
             self.pids.pop(name, None)
+            if name == NODE or is_store(name):
+                self.has_unsaved |= os.waitstatus_to_exitcode(status) == UNSAVED_STATUS
             kill_group(pid)
             with contextlib.suppress(OSError):
                 os.unlink(os.path.join(self.directory, name))
@@ -461,7 +464,7 @@ class Supervisor:
         """The node writes what nobody waited for, and so do the other stores then; whether all have."""
         node_has = self._see_out(NODE, SAVE_MILLISECONDS_MAX)
         stores = [name for name in self.pids if is_store(name)]
-        return self._wait_for(stores, SAVE_MILLISECONDS_MAX) and node_has
+        return self._wait_for(stores, SAVE_MILLISECONDS_MAX) and node_has and not self.has_unsaved
 
     def _see_out(self, name: str, milliseconds: int) -> bool:
         """Let a process end by itself, on the end of our connection to it; False if it is too slow."""

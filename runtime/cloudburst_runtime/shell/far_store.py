@@ -213,7 +213,8 @@ class FarStore:
                 self._join()
                 return self._serve()
             finally:
-                self._journal.flush()
+                if not self._journal.flush():
+                    self._say('the disk has no room for the latest puts with durability="memory"')
                 self.loop.close()
                 if self._disk is not None:
                     self._disk.close(remove=self.served.retired)

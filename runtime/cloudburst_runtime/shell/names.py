@@ -13,9 +13,10 @@ DATA_NAME = "data.mdb"
 """What LMDB calls its file, in the directory of a store."""
 
 UNSAVED_STATUS = 3
-"""What a supervisor exits with that had to kill a store before it had written all to the ``state_dir``."""
+"""What a store exits with that could not write all to the ``state_dir``; and its supervisor, also if it had
+to kill one."""
 UNSAVED_MARK = " unsaved"
-"""What it then adds to its lock's file, which is removed by then: for those who are not its parent."""
+"""What that then adds to its lock's file, which is removed by then: for those who are not its parent."""
 
 SCHEME = "unix:"
 """Before the directory: the address of a runtime on this host."""

@@ -33,6 +33,7 @@ from cloudburst_runtime.shell.disks import open_scratch, open_state, publish_res
 from cloudburst_runtime.shell.holding import HOLDING, RETURNING, as_store
 from cloudburst_runtime.shell.leaving import marks_in
 from cloudburst_runtime.shell.loop import Loop
+from cloudburst_runtime.shell.names import UNSAVED_STATUS
 from cloudburst_runtime.shell.payloads import Payloads
 from cloudburst_runtime.shell.spill import for_store
 from cloudburst_runtime.shell.transport import Hub
@@ -50,7 +51,7 @@ class _Supervised:
         self.directory = directory
         self.heir = heir
         self.payloads = payloads
-        self.at_end: Callable[[], None] = lambda: None
+        self.at_end: Callable[[], bool] = lambda: True
 
     def start(self, now: Millis) -> list[Any]:
         return self.core.start(now)
@@ -74,13 +75,13 @@ class _Supervised:
 
     def _clear_up(self) -> NoReturn:
         """The supervisor is gone, and the executors with it: end what they started, leave no file."""
-        self.at_end()
+        is_saved = self.at_end()
         for executor in self.core.scheduler.pool.executors.values():
             if executor.pid:
                 with contextlib.suppress(ProcessLookupError, PermissionError):
                     os.killpg(executor.pid, signal.SIGKILL)
         arena_file.remove_runtime(self.directory)
-        os._exit(1)
+        os._exit(1 if is_saved else UNSAVED_STATUS)
 
 
 def run_node(

@@ -28,6 +28,7 @@ from cloudburst_runtime.shell.disks import (
 )
 from cloudburst_runtime.shell.holding import HOLDING, as_store
 from cloudburst_runtime.shell.loop import Loop
+from cloudburst_runtime.shell.names import UNSAVED_STATUS
 from cloudburst_runtime.shell.spill import for_store
 from cloudburst_runtime.shell.transport import Hub
 
@@ -39,7 +40,7 @@ class _Served:
         self.core = core
         self.config = config
         self.heir = heir
-        self.at_end: Callable[[], None] = lambda: None
+        self.at_end: Callable[[], bool] = lambda: True
 
     def start(self, now: Millis) -> list[Any]:
         return self.core.start(now)
@@ -47,8 +48,7 @@ class _Served:
     def handle(self, event: Any, now: Millis) -> list[Any]:
         if type(event) is PeerLost:
             if event.peer == NODE:
-                self.at_end()
-                os._exit(0)
+                os._exit(0 if self.at_end() else UNSAVED_STATUS)
             self.heir.inherit(event.peer)
         elif type(event) is Received and type(event.message) is Retire:
             remove_state(self.config, self.core.name)
