@@ -64,6 +64,14 @@ def test_a_read_without_room_takes_back_no_put_for_which_an_old_result_had_made_
     assert store.text("result/c1/2") == "2" * 2_000
 
 
+def test_no_limit_refuses_to_delete_a_value_though_it_never_was_on_disk():
+    store = Store(disk := FillingDisk())
+    disk.bytes_max = 0
+    assert type(store.put("k", 1, "too much", sync=False)) is PutReply
+    assert type(store.ask(Delete, "k", 9)) is PutReply
+    assert type(store.ask(Delete, "never there", 10)) is Failed
+
+
 def test_to_try_again_takes_one_transaction_however_many_removals_wait():
     store = Store(disk := FillingDisk(), SPILLING)
     keys = [f"k{number}" for number in range(200)]

@@ -42,6 +42,7 @@ from cloudburst_runtime.messages import (
     Wanted,
 )
 from cloudburst_runtime.scheduler.events import Spawn
+from tests.owners_world import FillingDisk
 from tests.stored import Store
 from tests.test_logs import CountingDisk, element
 
@@ -145,10 +146,10 @@ def test_earlier_versions_do_not_push_out_the_one_that_a_refused_put_goes_back_t
     ids=["the same again", "a put", "what is published late"],
 )
 def test_nobody_is_told_of_a_deletion_that_is_refused(message: Delete | Put) -> None:
-    disk = CountingDisk()
+    disk = FillingDisk()
     store = Store(disk, CONFIG)
     store.ask(Put, "k", element(1, "lww", 10))
-    disk.bytes_max = 0
+    disk.is_full = True
     effects = store.journal.handle_all([Received("c2", Delete(1, "k", 30)), Received("c2", message)], 0.0)
     assert [type(effect.message) for effect in effects if type(effect) is Send] == [Failed, Failed]
     assert reveal(store.get("k")) == 1

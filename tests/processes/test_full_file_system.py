@@ -74,6 +74,38 @@ def test_keys_can_be_deleted_when_they_have_filled_the_disk(folder, restarts):
     )
 
 
+def test_a_key_can_be_deleted_whatever_size_was_written_over_it_at_a_full_disk(folder):
+    run(
+        folder,
+        """
+        from cloudburst_runtime.shell.storage import LmdbStorage
+        for pages in range(380, 520):
+            storage = LmdbStorage("state")
+            storage.write({b"k": bytes(4096 * pages)})
+            fill_the_rest()
+            with contextlib.suppress(StorageFull):
+                storage.write({b"k": bytes(4096 * pages)})
+            storage.write({b"k": None, b"deleted": b"k"})
+            storage.close()
+            os.remove("filler")
+            os.remove("state/data.mdb")
+        """,
+    )
+
+
+def test_a_small_store_needs_little_room(folder):
+    run(
+        folder,
+        """
+        fill_the_rest()
+        os.truncate("filler", os.path.getsize("filler") - 1_000_000)
+        cb.up(executors=1, state_dir="state")
+        assert len(put_until_refused(10_000)) > 20
+        cb.down()
+        """,
+    )
+
+
 def test_puts_to_two_stores_are_refused_before_either_cannot_take_what_the_other_has(folder):
     run(
         folder,

@@ -145,8 +145,7 @@ class Keeper:
         before, self._latest = self._latest, (change,) if is_over and record.lattice is not None else ()
         if not self._written and not self._damaged:  # there is nothing on disk
             return []
-        staying = before if self._latest else (*before, change)
-        return self._cleared(staying, spare=True)
+        return self._cleared(before if self._latest else (*before, change), spare=True)
 
     def _cleared(self, changes: Iterable[Change], spare: bool) -> list[Persist]:
         """Without a ``state_dir``: remove what was written of the versions that these have ended."""

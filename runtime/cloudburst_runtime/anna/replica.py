@@ -404,16 +404,24 @@ class ReplicaCore:
         state.deleted[delete.req] = generation
         if len(state.deleted) > DELETES_KEPT_MAX:
             state.deleted.popitem(last=False)
-        effects = self._end(delete.key, generation, delete.stamp, peer, True, delete.deps)
+        makes_room = delete.key in self.records.live  # no limit refuses that, though its record splits a page
+        effects = self._end(delete.key, generation, delete.stamp, peer, True, delete.deps, makes_room)
         effects.append(self._acknowledge(peer, delete.req, generation))
         return effects
 
     def _end(
-        self, key: str, generation: Micros, stamp: Micros, writer: PeerName, sync: bool, deps: Vector
+        self,
+        key: str,
+        generation: Micros,
+        stamp: Micros,
+        writer: PeerName,
+        sync: bool,
+        deps: Vector,
+        moved: bool = False,
     ) -> list[Effect]:
         """Begin a generation in which the key is empty."""
         change = self.records.keep(key, generation, None, stamp, writer, deps)
-        effects = self._changed(change, sync, False)
+        effects = self._changed(change, sync, False, moved=moved)
         if self.deltas is not None:
             self.deltas.note(change, None)
         return effects

@@ -4,7 +4,8 @@ Law: the file's length and bytes stay as they are; it only gets blocks.
 
 LMDB writes over no page that is in use, and takes those that a transaction has freed only for the next but
 one. A file that has taken the disk's last block may so have no page for any transaction, and none will ever
-free one. Hence what makes the records grow has to leave `RESERVE_BYTES` of the file's blocks unused.
+free one. Hence what is new has to leave some of the file's blocks unused. They are also for what another
+store has taken already, since deletions wait behind that.
 Where a file system gives no blocks in advance, or writes each to a new place, there is no reserve.
 """
 
@@ -12,55 +13,43 @@ from __future__ import annotations
 
 import ctypes
 import errno
-import math
 import os
 
 from cloudburst_runtime.shell.libc import LIBC, failure
 
-RESERVE_BYTES = 1 << 19
-"""A deletion takes ten pages, and a five-hundredth of the value's size to note which pages are free."""
-HANDED_BYTES = 1 << 20
-"""A store refuses what is new so much sooner than what others have taken: deletions wait behind that."""
-STEP_BYTES = 1 << 18
+RESERVE_BYTES_MIN, RESERVE_BYTES_MAX = 1 << 17, 3 << 19
+"""In between, as much as is used. A deletion takes ten pages, and a five-hundredth of the value's size."""
 KEEP_SIZE = 1  # FALLOC_FL_KEEP_SIZE
 NO_ROOM = (errno.ENOSPC, errno.EDQUOT)
 
 
-class Reserve:
-    """The blocks of one file.
+def is_left_by(nbytes: int, path: str) -> bool:
+    """Whether a file has, or gets now, room for so many bytes and the reserve; true if nobody can tell.
 
     Examples
     --------
     >>> import tempfile
     >>> with tempfile.NamedTemporaryFile() as file:
-    ...     Reserve(file.name).is_left_by(1000), os.path.getsize(file.name)
+    ...     is_left_by(1000, file.name), os.path.getsize(file.name)
     (True, 0)
     """
-
-    def __init__(self, path: str) -> None:
-        self._path = path
-        self._allocated = 0 if hasattr(LIBC, "fallocate") else math.inf
-
-    def is_left_by(self, nbytes: int, is_handed: bool = False) -> bool:
-        """Whether the file has, or gets now, room for so many bytes and the reserve; true if none can tell.
-
-        ``is_handed``: another store has taken what is to be written.
-        """
-        nbytes += RESERVE_BYTES if is_handed else RESERVE_BYTES + HANDED_BYTES
-        if nbytes <= self._allocated:
-            return True
-        wanted = math.ceil(nbytes / STEP_BYTES) * STEP_BYTES
-        try:
-            _allocate(self._path, int(self._allocated), wanted)
-        except OSError as error:
-            if error.errno == errno.EOPNOTSUPP:
-                self._allocated = math.inf
-            return error.errno not in NO_ROOM
-        self._allocated = wanted
-        return True
+    reserve = min(max(nbytes, RESERVE_BYTES_MIN), RESERVE_BYTES_MAX)
+    step = reserve // 4
+    try:
+        has = os.stat(path).st_blocks * 512  # asked each time: ext4 takes them back when a write fails
+        if has < nbytes + reserve and hasattr(LIBC, "fallocate"):
+            # Some blocks only say where the others lie. XFS wants room for all of a range, had or not.
+            _allocate(path, max(0, has - step), nbytes + reserve + step)
+    except OSError as error:
+        return error.errno not in NO_ROOM
+    return True
 
 
 def _allocate(path: str, start: int, end: int) -> None:
+    room = os.statvfs(path)
+    free = room.f_frsize * (room.f_bavail if os.geteuid() else room.f_bfree)
+    if room.f_blocks and free < end - start:  # ext4 would keep what there is
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
     fd = os.open(path, os.O_WRONLY)
     try:
         if LIBC.fallocate(fd, KEEP_SIZE, ctypes.c_long(start), ctypes.c_long(end - start)):

@@ -4,7 +4,7 @@ Law: this file moves bytes; what they mean is `anna.durable`'s business. A commi
 the system is told to write out (``fdatasync``), so that it survives the end of every process and of the
 machine. LMDB never writes over a page that is in use, so what was there before stays until the end.
 
-What makes the records grow is refused while the disk still has room to delete them (`reserve`).
+What is new is refused while the disk still has room to delete keys (`reserve`).
 
 LMDB trusts what it reads, so a file is looked through first (`pages`). One that is damaged is put aside, what
 is intact in it goes into a new one, and all that is said (`faults`).
@@ -27,9 +27,8 @@ import lmdb
 
 from cloudburst_runtime.anna.logs import Packed
 from cloudburst_runtime.errors import StorageError, StorageFull
-from cloudburst_runtime.shell import pages
+from cloudburst_runtime.shell import pages, reserve
 from cloudburst_runtime.shell.names import DATA_NAME
-from cloudburst_runtime.shell.reserve import Reserve
 
 NEW_NAME, LOCK_NAME, ASIDE_PREFIX = "new.mdb", "cloudburst-nb.lock", "damaged-"
 MAP_BYTES_MIN = 1 << 30
@@ -89,7 +88,6 @@ class LmdbStorage:
         self._path = os.path.join(directory, DATA_NAME)
         self._bytes_max = bytes_max
         self._sync = sync
-        self._reserve = Reserve(self._path)
         try:
             os.makedirs(directory, mode=0o700, exist_ok=True)
             with contextlib.suppress(FileNotFoundError):
@@ -144,7 +142,7 @@ class LmdbStorage:
         Parameters
         ----------
         beyond
-            Whether the file may become larger than its limit by this, as far as the disk lets it.
+            Whether the file may become larger than its limit by this, and use its reserve.
 
         Raises
         ------
@@ -181,7 +179,8 @@ class LmdbStorage:
             after = self._used(transaction)
             if bytes_max is not None and after > max(before, bytes_max):
                 raise lmdb.MapFullError("over the limit")
-            if after > before and not self._reserve.is_left_by(max(after, before + written), beyond):
+            is_exempt = beyond or (after <= before and written <= PAGE_BYTES)
+            if not is_exempt and not reserve.is_left_by(max(after, before + written), self._path):
                 raise self._full(os.strerror(errno.ENOSPC))
 
     def _used(self, transaction: lmdb.Transaction) -> int:
