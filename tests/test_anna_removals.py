@@ -72,6 +72,17 @@ def test_no_limit_refuses_to_delete_a_value_though_it_never_was_on_disk():
     assert type(store.ask(Delete, "never there", 10)) is Failed
 
 
+def test_nor_if_its_deleter_has_yet_to_learn_of_an_earlier_deletion():
+    net = Net(2, config=Config(state_dir="somewhere"))
+    net.delete(writer := net.client(NODE))
+    disk = net.disk(NODE)
+    disk.bytes_max = 0
+    net.do(writer, "write", KEY, element("too much", "lww", 10**6), sync=False)
+    deletion = net.delete(net.client(NODE))
+    assert net.in_the_end(deletion) is None
+    assert net.answers[deletion] is None
+
+
 def test_to_try_again_takes_one_transaction_however_many_removals_wait():
     store = Store(disk := FillingDisk(), SPILLING)
     keys = [f"k{number}" for number in range(200)]

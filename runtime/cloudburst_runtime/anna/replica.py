@@ -389,11 +389,11 @@ class ReplicaCore:
         state = self.watches.peer(peer)
         done = state.deleted.get(delete.req)
         if done is not None:
-            return [*self.keeper.secured(delete.key), self._acknowledge(peer, delete.req, done)]
+            return [*self.keeper.secured(delete.key, moved=True), self._acknowledge(peer, delete.req, done)]
         known = self.records.generation(delete.key)
         if delete.generation < known and not self.records.deletions.alone:  # it must not end a later put
             return [
-                *self.keeper.secured(delete.key),
+                *self.keeper.secured(delete.key, moved=True),
                 self._acknowledge(peer, delete.req, known, outdated=True),
             ]
         try:
