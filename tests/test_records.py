@@ -40,6 +40,7 @@ from cloudburst_runtime.messages import (
     VersionReply,
 )
 from cloudburst_runtime.values import Value, decode, encode
+from tests.owners_world import FillingDisk
 from tests.stored import Disk, Store
 
 # ---------------------------------------------------------------- the form on disk
@@ -347,7 +348,7 @@ def test_a_put_for_which_there_is_no_room_has_not_happened() -> None:
 
 
 def test_who_does_not_wait_for_a_full_disk_is_told_from_the_next_put_on() -> None:
-    store = Store(Disk())
+    store = Store(disk := FillingDisk())
     store.put("before", 1, "x" * 500)
     store.disk.bytes_max = 1_000
     assert isinstance(store.put("large", 2, "x" * 5_000, sync=False), PutReply)
@@ -360,9 +361,9 @@ def test_who_does_not_wait_for_a_full_disk_is_told_from_the_next_put_on() -> Non
     assert store.ask(Get, ["larger"]).entries == [None]
     assert isinstance(store.put("more", 5, "m", sync=False), PutReply)
     assert Store(store.disk).text("more") == "m", "as long as the disk refuses something, all wait for it"
-    store.disk.bytes_max = 0
+    disk.is_full = True
     assert isinstance(store.ask(Delete, "large", 2**62), Failed)
-    store.disk.bytes_max = 10**9
+    disk.is_full, disk.bytes_max = False, 10**9
     assert store.journal.handle(Timer(TIMER), 1_100.0) == []
     assert Store(store.disk).text("large") == "x" * 5_000
     assert store.ask(Put, "later", Max(1), sync=False)
@@ -370,12 +371,12 @@ def test_who_does_not_wait_for_a_full_disk_is_told_from_the_next_put_on() -> Non
 
 
 def test_a_refused_deletion_may_be_asked_for_again() -> None:
-    store = Store(Disk())
+    store = Store(disk := FillingDisk())
     store.put("k", 1, "first")
-    store.disk.bytes_max = 0
+    disk.is_full = True
     assert isinstance(store.ask(Delete, "k", 5), Failed)
     assert store.text("k") == "first"
-    store.disk.bytes_max = 10**9
+    disk.is_full = False
     assert isinstance(store.ask(Delete, "k", 6), PutReply)
     assert store.ask(Get, ["k"]).entries[0].lattice is None
 
