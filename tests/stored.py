@@ -32,6 +32,10 @@ class Disk:
         self.bytes_max = 10**9
         self.writes = 0
 
+    @property
+    def nbytes(self) -> int:
+        return sum(map(len, self.data.values()))
+
     def write(self, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
         new = {**self.data, **{place: data for place, data in changes.items() if data is not None}}
         new = {place: data for place, data in new.items() if changes.get(place, b"") is not None}

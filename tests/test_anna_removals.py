@@ -25,8 +25,8 @@ def keys_on(disk: FillingDisk) -> list[str]:
     return sorted(key_of(place) for place in disk.data if is_version(place))
 
 
-def with_one_spilled(disk: FillingDisk, config: Config = SPILLING) -> Store:
-    store = Store(disk, config)
+def with_one_spilled(disk: FillingDisk) -> Store:
+    store = Store(disk, SPILLING)
     for stamp, key in enumerate("ab", 1):
         store.put(key, stamp, key * 2_000)
     assert keys_on(disk) == ["a"]
@@ -72,7 +72,7 @@ def test_no_limit_refuses_to_delete_a_value_though_it_never_was_on_disk():
     assert type(store.ask(Delete, "never there", 10)) is Failed
 
 
-def test_nor_if_its_deleter_has_yet_to_learn_of_an_earlier_deletion():
+def test_no_limit_refuses_a_deletion_whose_writer_has_yet_to_learn_of_an_earlier_one():
     net = Net(2, config=Config(state_dir="somewhere"))
     net.delete(writer := net.client(NODE))
     disk = net.disk(NODE)

@@ -108,13 +108,17 @@ class Shaken(Net):
         if self.ring.former and self.settled[self.ring.epoch].issuperset(self.live):
             self.announce(former=[])
 
-    def take(self, to: str, batch: list[Received]) -> None:
-        answered = set(self.answers)
-        if to in self.disks:
+    def hand(self, to: str, batch: list[Received]) -> None:
+        """Only a store that keeps all on disk takes several events at once."""
+        if to in self.disks and self.bare[to].replica.keeper._durable:
             self._perform(to, self.cores[to].handle_all(batch, self.now))
         else:
             for event in batch:
                 self._perform(to, self.cores[to].handle(event, self.now))
+
+    def take(self, to: str, batch: list[Received]) -> None:
+        answered = set(self.answers)
+        self.hand(to, batch)
         for op in (self.answers.keys() - answered) & self.additions.keys():
             key, amount = self.additions[op]
             having = [name for name in self.live if self.total(name, key) & amount]

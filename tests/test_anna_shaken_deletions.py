@@ -34,10 +34,6 @@ class LimitedDisk(FillingDisk):
 
     limit = UNLIMITED
 
-    @property
-    def nbytes(self) -> int:
-        return sum(map(len, self.data.values()))
-
     def write(self, changes: Packed, beyond: bool = False) -> None:
         self.bytes_max = max(self.nbytes, self.limit)
         super().write(changes, beyond)
@@ -113,11 +109,8 @@ class Deleting(Shaken):
             super().fill_or_empty()
 
     def take(self, to: str, batch: list[Received]) -> None:
-        if to in self.disks and self.config.state_dir:
-            self._perform(to, self.cores[to].handle_all(batch, self.now))
-        else:
-            for event in batch:
-                self._perform(to, self.cores[to].handle(event, self.now))
+        """What is acknowledged may be deleted at once: it is judged in the end."""
+        self.hand(to, batch)
 
     def make_room(self) -> None:
         for disk in self.disks.values():

@@ -34,10 +34,6 @@ class CountingDisk(Disk):
         super().write(changes, beyond)
         self.given += sum(len(data or b"") for data in changes.values())
 
-    @property
-    def nbytes(self) -> int:
-        return sum(map(len, self.data.values()))
-
 
 def element(value: Any, lattice: str = "set", stamp: int = 1) -> AnyLattice:
     return delta(value, lattice, "c1", stamp)
