@@ -125,18 +125,18 @@ class Persist(Record, frozen=True):
 
     What the same event has sent is sent when that is done, and so is everything after it. ``sync=False``: it
     need not be waited for, and is done soon. ``undo`` is the core's own: what it needs to take this back.
-    ``moved``: another store has it already, or it deletes a value: no limit but the disk's own may refuse it.
-    ``spare``: what the same event has sent holds without it; such a removal is made sooner or later, whatever
-    becomes of the event. ``growth`` (`anna.logs.Growth`): how a large value came about, so that it need not
-    be written whole. ``again``: nothing new is written; what was persisted under the place before is waited
-    for.
+    ``beyond``: no limit but the disk's own may refuse it, for another store has it already, or it deletes a
+    value. ``spare``: what the same event has sent holds without it; such a removal is made sooner or later,
+    whatever becomes of the event. ``growth`` (`anna.logs.Growth`): how a large value came about, so that it
+    need not be written whole. ``again``: nothing new is written; what was persisted under the place before is
+    waited for.
     """
 
     place: bytes
     record: Any
     sync: bool = True
     undo: Any = None
-    moved: bool = False
+    beyond: bool = False
     spare: bool = False
     growth: Any = None
     again: bool = False

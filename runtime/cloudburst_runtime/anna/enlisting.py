@@ -129,7 +129,7 @@ class Enlisting:
         changed = [identity for identity, estate in now.items() if before.get(identity) != estate]
         return [
             *gone,
-            *(Persist(known_place(each), Known(each, now[each]), moved=True) for each in changed),
+            *(Persist(known_place(each), Known(each, now[each]), beyond=True) for each in changed),
         ]
 
     def unwritten(self, persists: list[Persist]) -> None:

@@ -331,8 +331,8 @@ class Journal:
         again = event if type(event) is Received and type(event.message) in REPEATABLE else None
         failure = fallout.under(event, persists)
         if failure is None and persists:
-            moved = any(persist.moved for persist in persists)
-            failure = self._write({persist.place: persist.record for persist in persists}, moved)
+            beyond = any(persist.beyond for persist in persists)
+            failure = self._write({persist.place: persist.record for persist in persists}, beyond)
             again = again if failure is None else None
         if failure is None:
             kept = fallout.sift(event, effects)

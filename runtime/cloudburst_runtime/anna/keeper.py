@@ -83,9 +83,9 @@ class Keeper:
         self._damaged: dict[str, list[bytes]] = {}
         self._begun: list[Persist] = []
         self._life = 1
-        self._latest: tuple[Change, ...] = ()
-        """Without a ``state_dir`` and until `shrink`, the change that is undone if no value can leave for it,
-        as an ``undo``: never a deletion. What it has ended is not removed before."""
+        self._latest: Change | None = None
+        """Without a ``state_dir`` and until `shrink`, the change that is undone if no value can leave for it:
+        never a deletion. What it has ended is not removed before."""
         self._full = False  # a read could not let values leave, and nothing has changed since
 
     # ------------------------------------------------------------ the beginning
@@ -127,9 +127,9 @@ class Keeper:
     # ------------------------------------------------------------ changes
 
     def changed(
-        self, change: Change, sync: bool, moved: bool = False, part: AnyLattice | None = None
+        self, change: Change, sync: bool, beyond: bool = False, part: AnyLattice | None = None
     ) -> list[Persist]:
-        """What a change of a key means for the disk; ``moved`` as of `Persist`, ``part``: what it brought."""
+        """What a change means for the disk; ``beyond`` as of `Persist`, ``part``: what it brought."""
         key, record = change.key, change.record
         self.unreadable.pop(key, None)
         self._full = False
@@ -140,22 +140,22 @@ class Keeper:
         elif key in self._heavy or change.beside:
             self._weigh(key)
         if self._durable:
-            return self._lasting(change, sync, moved, part)
+            return self._lasting(change, sync, beyond, part)
         is_over = self._bytes_max is not None and self._records.warm_bytes > self._bytes_max
-        before, self._latest = self._latest, (change,) if is_over and record.lattice is not None else ()
+        before, self._latest = self._latest, change if is_over and record.lattice is not None else None
         if not self._written and not self._damaged:  # there is nothing on disk
             return []
-        return self._cleared(before if self._latest else (*before, change), spare=True)
+        effects = [] if before is None else self._cleared(before, spare=True)
+        if self._latest is None:
+            effects += self._cleared(change, spare=True)
+        return effects
 
-    def _cleared(self, changes: Iterable[Change], spare: bool) -> list[Persist]:
-        """Without a ``state_dir``: remove what was written of the versions that these have ended."""
-        places: list[bytes] = []
-        for change in changes:
-            places += [version_place(key, version.seq) for key, version in change.dropped]
-            places += self._damaged.pop(change.key, ())
-        return self._remove(places, spare)
+    def _cleared(self, change: Change, spare: bool) -> list[Persist]:
+        """Without a ``state_dir``: remove what was written of the versions that a change has ended."""
+        places = [version_place(key, version.seq) for key, version in change.dropped]
+        return self._remove([*places, *self._damaged.pop(change.key, ())], spare)
 
-    def _lasting(self, change: Change, sync: bool, moved: bool, part: AnyLattice | None) -> list[Persist]:
+    def _lasting(self, change: Change, sync: bool, beyond: bool, part: AnyLattice | None) -> list[Persist]:
         """With a ``state_dir``: write the versions that have come, and remove those that have gone."""
         key, record, before = change.key, change.record, change.before
         effects: list[Persist] = []
@@ -164,10 +164,10 @@ class Keeper:
             is_large = before is not None and before.nbytes > self._whole_bytes_max
             growth = _growth(change, part) if is_large else None
             effects.append(
-                Persist(version_place(key, record.seq), record, sync, (change,), moved, False, growth)
+                Persist(version_place(key, record.seq), record, sync, (change,), beyond, False, growth)
             )
         if change.beside:
-            effects += _beside(change, sync, moved)
+            effects += _beside(change, sync, beyond)
         forgets = False
         for other, version in change.dropped:
             effects.append(Persist(version_place(other, version.seq), None, sync))
@@ -183,12 +183,12 @@ class Keeper:
         there = [place for place in places if self._durable or self._written.pop(place, 0) is None]
         return [Persist(place, None, spare=spare) for place in there]
 
-    def secured(self, key: str, moved: bool = False) -> list[Persist]:
-        """What is to wait until the current version of a key, or its deletion, is on disk; ``moved`` as of
+    def secured(self, key: str, beyond: bool = False) -> list[Persist]:
+        """What is to wait until the current version of a key, or its deletion, is on disk; ``beyond`` as of
         `Persist`."""
         if not self._durable or (record := self._records.find(key)) is None:
             return []
-        return [Persist(version_place(key, record.seq), None, moved=moved, again=True)]
+        return [Persist(version_place(key, record.seq), None, beyond=beyond, again=True)]
 
     def dropped(self, versions: Iterable[tuple[str, Stored]]) -> list[Persist]:
         """These versions are kept no more, for other stores have the key."""
@@ -271,14 +271,16 @@ class Keeper:
 
     # ------------------------------------------------------------ memory
 
-    def shrink(self, moved: bool = False, stays: bool = False) -> list[Persist]:
+    def shrink(self, beyond: bool = False, stays: bool = False) -> list[Persist]:
         """Let values leave memory if there are too many; without room, the latest change is undone, unless it
         ``stays``."""
-        latest, self._latest = self._latest, ()
-        effects = self._let_leave(() if stays else latest, moved)
-        return [*self._cleared(latest, spare=stays or not effects), *effects] if latest else effects
+        latest, self._latest = self._latest, None
+        if latest is None:
+            return self._let_leave((), beyond)
+        effects = self._let_leave(() if stays else (latest,), beyond)
+        return [*self._cleared(latest, spare=stays or not effects), *effects]
 
-    def _let_leave(self, undo: tuple[Change, ...], moved: bool) -> list[Persist]:
+    def _let_leave(self, undo: tuple[Change, ...], beyond: bool) -> list[Persist]:
         wanted = tiers.excess(self._records.warm_bytes, self._bytes_max)
         if not wanted:
             return []
@@ -288,10 +290,10 @@ class Keeper:
         for key, version in self._earlier(looked_at):
             if before - self._records.warm_bytes >= wanted:
                 break
-            effects += self._demote(key, version, undo, moved)
+            effects += self._demote(key, version, undo, beyond)
         left = wanted - (before - self._records.warm_bytes)
         for key in tiers.coldest(self._current(), self._used, left):
-            effects += self._demote(key, self._records.live[key], undo, moved)
+            effects += self._demote(key, self._records.live[key], undo, beyond)
             looked_at.append(key)
         for key in self._used:  # they go to the back, or a use would count only until the next step
             if self._heavy.pop(key, 0) is None:
@@ -336,7 +338,7 @@ class Keeper:
     def _may_leave(self, key: str, version: Stored) -> bool:
         return not self._full or version_place(key, version.seq) in self._written
 
-    def _demote(self, key: str, version: Stored, undo: tuple[Change, ...], moved: bool) -> list[Persist]:
+    def _demote(self, key: str, version: Stored, undo: tuple[Change, ...], beyond: bool) -> list[Persist]:
         lattice = version.lattice
         assert lattice is not None
         assert not isinstance(lattice, Cold)
@@ -345,13 +347,13 @@ class Keeper:
         if self._durable or place in self._written:
             return []
         self._written[place] = None
-        return [Persist(place, version, True, (*undo, _Demotion(key, version)), moved, not undo)]
+        return [Persist(place, version, True, (*undo, _Demotion(key, version)), beyond, not undo)]
 
 
-def _beside(change: Change, sync: bool, moved: bool) -> list[Persist]:
+def _beside(change: Change, sync: bool, beyond: bool) -> list[Persist]:
     """Write the earlier versions that have come from another store."""
     key = change.key
-    return [Persist(version_place(key, each.seq), each, sync, (change,), moved) for each in change.beside]
+    return [Persist(version_place(key, each.seq), each, sync, (change,), beyond) for each in change.beside]
 
 
 def _growth(change: Change, part: AnyLattice | None) -> Growth | None:

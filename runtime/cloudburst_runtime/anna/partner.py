@@ -217,7 +217,7 @@ class Partner:
                 epoch, origins = message.told.epoch, message.origins
                 effects += self._absorb(epoch, keys, entries, now, origins, message.full)
                 # What brings nothing new is acknowledged too: so it waits for whatever has brought that.
-                effects += [each for key in keys for each in self.replica.keeper.secured(key, moved=True)]
+                effects += [each for key in keys for each in self.replica.keeper.secured(key, beyond=True)]
                 self.exchange.take(peer, message)
                 if message.doubted:
                     self._doubt(filter(self._owns, message.doubted), now)

@@ -389,11 +389,11 @@ class ReplicaCore:
         state = self.watches.peer(peer)
         done = state.deleted.get(delete.req)
         if done is not None:
-            return [*self.keeper.secured(delete.key, moved=True), self._acknowledge(peer, delete.req, done)]
+            return [*self.keeper.secured(delete.key, beyond=True), self._acknowledge(peer, delete.req, done)]
         known = self.records.generation(delete.key)
         if delete.generation < known and not self.records.deletions.alone:  # it must not end a later put
             return [
-                *self.keeper.secured(delete.key, moved=True),
+                *self.keeper.secured(delete.key, beyond=True),
                 self._acknowledge(peer, delete.req, known, outdated=True),
             ]
         try:
@@ -417,11 +417,11 @@ class ReplicaCore:
         writer: PeerName,
         sync: bool,
         deps: Vector,
-        moved: bool = False,
+        beyond: bool = False,
     ) -> list[Effect]:
         """Begin a generation in which the key is empty."""
         change = self.records.keep(key, generation, None, stamp, writer, deps)
-        effects = self._changed(change, sync, False, moved=moved)
+        effects = self._changed(change, sync, False, beyond=beyond)
         if self.deltas is not None:
             self.deltas.note(change, None)
         return effects
@@ -449,7 +449,7 @@ class ReplicaCore:
             return []
         new = new and key in self.records.live
         part = entry.lattice if entry.generation == change.record.generation else None  # or it was deleted
-        return self._changed(change, True, new, part, moved=True)
+        return self._changed(change, True, new, part, beyond=True)
 
     def lay(self, key: str, versions: list[Earlier]) -> list[Effect]:
         """Merge the earlier versions that another store has of the key: nobody need be told."""
@@ -457,23 +457,23 @@ class ReplicaCore:
         if change is None:
             return []
         effects: list[Effect] = [*self.keeper.secured(key)]  # if that is taken back, the one before must stay
-        return [*effects, *self.keeper.changed(change, True, moved=True)]
+        return [*effects, *self.keeper.changed(change, True, beyond=True)]
 
     def make_room(self) -> list[Persist]:
         """Let values leave memory once all of another store's message is merged: until then, what was loaded
         for it must stay."""
-        return self.keeper.shrink(moved=True)
+        return self.keeper.shrink(beyond=True)
 
     def discard(self, key: str) -> list[Effect]:
         """Keep nothing of the key: other stores do."""
         return list(self.keeper.dropped(self.records.discard(key)))
 
     def _changed(
-        self, change: Change, sync: bool, new: bool, part: AnyLattice | None = None, moved: bool = False
+        self, change: Change, sync: bool, new: bool, part: AnyLattice | None = None, beyond: bool = False
     ) -> list[Effect]:
         """Write a change, tell who watches the key, answer who waits for it; ``part``: what it brought."""
         key = change.key
-        effects: list[Effect] = [*self.keeper.changed(change, sync, moved, part)]
+        effects: list[Effect] = [*self.keeper.changed(change, sync, beyond, part)]
         if self.watches.is_watched(key):
             effects += self._publish(key, *self._news(change, part))
         if new:

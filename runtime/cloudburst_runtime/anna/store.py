@@ -186,7 +186,7 @@ class StoreCore(Surveyor):
         effects = handler(event.peer, event.message, now)
         if records.results.too_many:
             effects += self._expire(now)
-            effects += self.replica.keeper.shrink(moved=kind in BETWEEN_STORES)
+            effects += self.replica.keeper.shrink(beyond=kind in BETWEEN_STORES)
         elif kind in BETWEEN_STORES:
             effects += self.replica.make_room()
         if kind in ROUTINE and self._armed is not None and self._armed <= now + self._soonest_ms:
@@ -519,7 +519,7 @@ def _is_only_served(event: Unwritten) -> bool:
     if not isinstance(event.event, Received) or type(event.event.message) is not Pulled:
         return False
     puts = [change for change in changes_in(lasting(event.persists)) if change.record.lattice is not None]
-    return bool(puts) and not any(persist.moved for persist in event.persists)
+    return bool(puts) and not any(persist.beyond for persist in event.persists)
 
 
 def _keys(message: Any) -> list[str]:
