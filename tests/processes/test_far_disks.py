@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import os
+import resource
 import signal
 from collections.abc import Iterator
 from pathlib import Path
@@ -16,6 +17,8 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_nb.client import Client
 from cloudburst_nb.errors import StorageError
+from cloudburst_runtime.anna.owners import Owners
+from cloudburst_runtime.messages import Members, Ring
 from tests.processes.elsewhere import ANYWHERE, Elsewhere, Start, Writing, hosts, settled
 from tests.processes.watching import (
     directory_of,
@@ -194,3 +197,19 @@ def test_a_store_whose_disk_is_damaged_brings_what_is_intact_and_the_runtime_say
         far.send(signal.SIGTERM)
         out, status = far.said()
         assert (status, line in out) == (0, True), out
+
+
+@pytest.mark.parametrize("is_full", [False, True])
+def test_a_store_says_at_its_end_if_its_disk_has_no_room_for_what_was_acknowledged(
+    elsewhere: Start, tmp_path: Path, is_full: bool
+) -> None:
+    with durable(tmp_path / "state", replication=1) as client:
+        far = elsewhere(client)
+        name = far.joined()
+        owners = Owners(Ring(1, Members(["node", name]), 1))
+        key = next(key for key in KEYS if owners.of(key) == (name,))
+        if is_full:
+            resource.prlimit(far.process.pid, resource.RLIMIT_FSIZE, (1_000_000, 1_000_000))
+        client.put(key, bytes(3_000_000), durability="memory")
+    out, _ = far.said()
+    assert ("no room for the latest puts" in out) == is_full, out
