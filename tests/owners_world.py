@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from cloudburst_runtime.anna import outbox, partner
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.journal import Journal
+from cloudburst_runtime.anna.logs import Leeway
 from cloudburst_runtime.anna.outbox import Answer
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
@@ -30,10 +31,10 @@ class FillingDisk(Disk):
 
     is_full = False
 
-    def write(self, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
+    def write(self, changes: dict[bytes, bytes | None], leeway: Leeway = Leeway.NONE) -> None:
         if self.is_full:
             raise StorageFull("there is no room")
-        super().write(changes, beyond)
+        super().write(changes, leeway)
 
 
 class Net:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from cloudburst_runtime.anna.journal import Journal
+from cloudburst_runtime.anna.logs import Leeway
 from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
@@ -31,17 +32,19 @@ class Disk:
         self.data: dict[bytes, bytes] = {}
         self.bytes_max = 10**9
         self.writes = 0
+        self.is_overdrawn = False
 
     @property
     def nbytes(self) -> int:
         return sum(map(len, self.data.values()))
 
-    def write(self, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
+    def write(self, changes: dict[bytes, bytes | None], leeway: Leeway = Leeway.NONE) -> None:
         new = {**self.data, **{place: data for place, data in changes.items() if data is not None}}
         new = {place: data for place, data in new.items() if changes.get(place, b"") is not None}
-        if not beyond and sum(map(len, new.values())) > self.bytes_max:
+        if leeway is Leeway.NONE and sum(map(len, new.values())) > self.bytes_max:
             raise StorageFull("there is no room")
         self.data = new
+        self.is_overdrawn = self.nbytes > self.bytes_max
         self.writes += 1
 
     def read(self, place: bytes) -> bytes | None:

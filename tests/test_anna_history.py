@@ -9,6 +9,7 @@ import pytest
 from cloudburst_runtime.anna import durable
 from cloudburst_runtime.anna.durable import version_place
 from cloudburst_runtime.anna.journal import Journal
+from cloudburst_runtime.anna.logs import Leeway
 from cloudburst_runtime.anna.past import BESIDE, origin
 from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.anna.replica import ReplicaCore
@@ -50,9 +51,9 @@ PART = partition_of("k")
 class Disk(dict[bytes, bytes]):
     """A disk in memory, which may be full."""
 
-    is_full = False
+    is_full = is_overdrawn = False
 
-    def write(self, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
+    def write(self, changes: dict[bytes, bytes | None], leeway: Leeway = Leeway.NONE) -> None:
         if self.is_full:
             raise StorageFull("there is no room")
         for place, data in changes.items():

@@ -72,6 +72,18 @@ def test_no_limit_refuses_to_delete_a_value_though_it_never_was_on_disk():
     assert type(store.ask(Delete, "never there", 10)) is Failed
 
 
+def test_while_a_deletion_has_the_disk_over_its_limit_every_put_waits_for_it():
+    store = Store(disk := FillingDisk())
+    disk.bytes_max = 0
+    store.put("k", 1, "too much", sync=False)
+    store.ask(Delete, "k", 9)
+    assert type(store.put("other", 10, "too much", sync=False)) is Failed
+    disk.bytes_max, writes = 10**6, disk.writes
+    for stamp in (11, 12):
+        assert type(store.put("other", stamp, "fits", sync=False)) is PutReply
+    assert disk.writes == writes + 1, "the first has found room, so the second need not wait"
+
+
 def test_no_limit_refuses_a_deletion_whose_writer_has_yet_to_learn_of_an_earlier_one():
     net = Net(2, config=Config(state_dir="somewhere"))
     net.delete(writer := net.client(NODE))

@@ -15,7 +15,7 @@ import pytest
 
 from cloudburst_runtime.anna.durable import is_version, version_place
 from cloudburst_runtime.anna.journal import Journal
-from cloudburst_runtime.anna.logs import Packed, read
+from cloudburst_runtime.anna.logs import Leeway, Packed, read
 from cloudburst_runtime.anna.outbox import Answer
 from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.stored import Cold
@@ -34,9 +34,10 @@ class LimitedDisk(FillingDisk):
 
     limit = UNLIMITED
 
-    def write(self, changes: Packed, beyond: bool = False) -> None:
+    def write(self, changes: Packed, leeway: Leeway = Leeway.NONE) -> None:
         self.bytes_max = max(self.nbytes, self.limit)
-        super().write(changes, beyond)
+        super().write(changes, leeway)
+        self.is_overdrawn = self.nbytes > self.limit
 
 
 def drawn_config(random: Random) -> Config:

@@ -8,6 +8,7 @@ import lmdb
 import pytest
 
 from cloudburst_runtime.anna.durable import pack, version_place
+from cloudburst_runtime.anna.logs import Leeway
 from cloudburst_runtime.anna.past import BESIDE
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.stored import Stored
@@ -217,9 +218,9 @@ def test_large_values_are_taken_over_a_few_at_a_time(tmp_path: Path, monkeypatch
     leave(config, "s2", {f"k{seq}": Stored(large, 0, seq, nbytes=large.nbytes) for seq in range(1, 21)})
     write, written = LmdbStorage.write, []
 
-    def noting(self: LmdbStorage, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
+    def noting(self: LmdbStorage, changes: dict[bytes, bytes | None], leeway: Leeway = Leeway.NONE) -> None:
         written.append(sum(len(data or b"") for data in changes.values()))
-        write(self, changes, beyond)
+        write(self, changes, leeway)
 
     monkeypatch.setattr(LmdbStorage, "write", noting)
     monkeypatch.setattr(disks, "BATCH_BYTES_MAX", 250_000)

@@ -13,6 +13,7 @@ from cloudburst_runtime.anna import journal, logs
 from cloudburst_runtime.anna.durable import key_of, unpack
 from cloudburst_runtime.anna.estates import come_back
 from cloudburst_runtime.anna.journal import TIMER
+from cloudburst_runtime.anna.logs import Leeway
 from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Persist, Received, Send, SetTimer, Timer
@@ -30,8 +31,8 @@ class CountingDisk(Disk):
 
     given = 0
 
-    def write(self, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
-        super().write(changes, beyond)
+    def write(self, changes: dict[bytes, bytes | None], leeway: Leeway = Leeway.NONE) -> None:
+        super().write(changes, leeway)
         self.given += sum(len(data or b"") for data in changes.values())
 
 

@@ -10,6 +10,7 @@ import pytest
 from cloudburst_runtime.anna.durable import version_place
 from cloudburst_runtime.anna.fallout import Fallout
 from cloudburst_runtime.anna.journal import Journal
+from cloudburst_runtime.anna.logs import Leeway
 from cloudburst_runtime.anna.partner import TIMER
 from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.anna.replica import ReplicaCore
@@ -160,11 +161,11 @@ class Choosy(CountingDisk):
 
     refusals = 0
 
-    def write(self, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
+    def write(self, changes: dict[bytes, bytes | None], leeway: Leeway = Leeway.NONE) -> None:
         if self.refusals:
             self.refusals -= 1
             raise StorageFull("there is no room")
-        super().write(changes, beyond)
+        super().write(changes, leeway)
 
 
 def said(store: Store, disk: Choosy, *requests: Any) -> dict[int, Any]:

@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 
 from cloudburst_runtime.anna.durable import key_of
 from cloudburst_runtime.anna.journal import Journal
+from cloudburst_runtime.anna.logs import Leeway
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.results import Results, is_result, result_key
 from cloudburst_runtime.anna.store import StoreCore
@@ -92,10 +93,10 @@ def test_the_disk_hears_of_it_and_a_restart_keeps_the_order() -> None:
 class _Full(dict[bytes, bytes]):
     """A disk that takes nothing more once it is told so."""
 
-    full = False
+    full = is_overdrawn = False
     read, close = dict.get, dict.clear
 
-    def write(self, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
+    def write(self, changes: dict[bytes, bytes | None], leeway: Leeway = Leeway.NONE) -> None:
         if self.full:
             raise StorageFull("it is full")
         self.update({place: data for place, data in changes.items() if data is not None})

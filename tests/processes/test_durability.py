@@ -482,6 +482,27 @@ def test_an_orderly_end_writes_what_was_acknowledged_though_it_is_over_the_limit
     cb.delete("k")
 
 
+def test_a_store_that_begins_over_its_limit_acknowledges_nothing_that_it_has_no_room_for(tmp_path) -> None:
+    cb.up(executors=1, state_dir=tmp_path, durability="memory", disk_limit=300_000)
+    cb.put("k", "x" * 500_000)
+    cb.down()
+    cb.up(executors=1, state_dir=tmp_path, durability="memory", disk_limit=300_000)
+    with pytest.raises(StorageFull):
+        cb.put("more", "x" * 500_000)
+    cb.delete("k")
+    cb.put("less", "x" * 100_000)
+
+
+def test_keys_that_are_deleted_before_they_are_written_do_not_evade_the_limit(tmp_path: Path) -> None:
+    cb.up(executors=1, state_dir=tmp_path, durability="memory", disk_limit=100_000)
+    luck = random.Random(0)
+    for _ in range(2_000):
+        with contextlib.suppress(StorageFull):
+            cb.put(key := luck.randbytes(100).hex(), 1)
+            cb.delete(key)
+    assert (tmp_path / "node" / "data.mdb").stat().st_size < 300_000
+
+
 @pytest.mark.parametrize("store", ["node", "s2"])
 def test_the_owner_is_told_of_a_store_that_had_to_be_killed_at_the_end(tmp_path, monkeypatch, store) -> None:
     (tmp_path / "hasty.py").write_text(f"import {zygote.__name__} as it; it.SAVE_MILLISECONDS_MAX = 300")

@@ -141,6 +141,28 @@ def test_down_warns_if_the_disk_has_no_room_for_what_was_acknowledged(folder, ow
     )
 
 
+def test_what_is_written_at_the_end_leaves_room_to_delete_it(folder):
+    run(
+        folder,
+        """
+        import random, warnings
+        cb.up(executors=1, state_dir="state")
+        fill_the_rest()
+        luck = random.Random(0)
+        with contextlib.suppress(StorageFull):
+            for _ in range(400):
+                cb.put(luck.randbytes(16).hex(), "y" * 600, durability="memory")
+        with warnings.catch_warnings(action="ignore"):
+            cb.down()
+        cb.up(executors=1, state_dir="state")
+        assert cb.keys()
+        for key in cb.keys():
+            cb.delete(key)
+        cb.down()
+        """,
+    )
+
+
 def test_a_spill_file_that_cannot_be_made_is_a_full_disk_and_is_made_when_there_is_room(folder):
     run(
         folder,

@@ -9,7 +9,8 @@ If the transaction cannot be written, each event's part is tried by itself. Wher
 event was to send is dropped, as if the network had lost it, and the core hears `Unwritten`: it takes the
 change back and refuses the request. Later events of the batch that have seen the change fall with it
 (`fallout`). What was answered already, since nobody waited, is *refused*: it is kept and tried again, and
-until the disk has it, everybody waits, so that who writes hears of a full disk.
+until the disk has it, everybody waits, so that who writes hears of a full disk. So it is while that is
+overdrawn.
 A read that lets values leave memory is answered also if there is no room for them: they stay. Nor does
 anything fail for a spare removal, which needs room too on a disk that is quite full: that is `litter`.
 
@@ -29,7 +30,7 @@ from msgspec.structs import replace
 from cloudburst_runtime.anna.durable import Damaged, key_of
 from cloudburst_runtime.anna.fallout import REPEATABLE, Fallout, request_of
 from cloudburst_runtime.anna.litter import Litter
-from cloudburst_runtime.anna.logs import Growth, Logs, Storage, read
+from cloudburst_runtime.anna.logs import Growth, Leeway, Logs, Storage, read
 from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.effects import (
     Core,
@@ -103,8 +104,8 @@ class Journal:
     >>> from cloudburst_runtime.lattices import Max
     >>> from cloudburst_runtime.messages import Put
     >>> class Disk(dict):
-    ...     read, close = dict.get, dict.clear
-    ...     def write(self, changes, beyond=False):
+    ...     read, close, is_overdrawn = dict.get, dict.clear, False
+    ...     def write(self, changes, leeway):
     ...         self.update(changes)
     >>> disk = Disk()
     >>> journal = Journal(ReplicaCore(Config(state_dir="somewhere")), disk)
@@ -167,7 +168,7 @@ class Journal:
     def flush(self) -> bool:
         """This is the end: write what was acknowledged, beyond any limit; whether the disk has taken all."""
         self._sweep()
-        return not self._write_most(_by_key({**self._refused, **self._staged}), beyond=True)
+        return not self._write_most(_by_key({**self._refused, **self._staged}), Leeway.MOST)
 
     # ------------------------------------------------------------ before the disk
 
@@ -229,7 +230,7 @@ class Journal:
         batch, self._batch = self._batch, {}
         if batch or self._staged:
             persists = [persist for group in groups for persist in group.persists]
-            if flush or any(persist.sync or self._refused for persist in persists):
+            if flush or any(persist.sync for persist in persists) or (persists and self._is_full()):
                 if self._write({**self._staged, **batch}) is not None:
                     return self._one_by_one(groups, now)
                 self._staged.clear()
@@ -244,6 +245,9 @@ class Journal:
         if len(groups) == 1:
             return groups[0].effects
         return [effect for group in groups for effect in group.effects]
+
+    def _is_full(self) -> bool:
+        return bool(self._refused) or (self.storage is not None and self.storage.is_overdrawn)
 
     def _stage(self, batch: dict[bytes, Any], persists: list[Persist]) -> int:
         """Let this wait, too; how many bytes are left to write of what has waited before."""
@@ -281,9 +285,9 @@ class Journal:
         soon = self._flush_ms * (RETRY_FLUSHES if self._refused else 1)
         return _Group(None, [SetTimer(TIMER, now + soon)], [])
 
-    def _write(self, changes: dict[bytes, Any], beyond: bool = False) -> Failure | None:
+    def _write(self, changes: dict[bytes, Any], leeway: Leeway = Leeway.NONE) -> Failure | None:
         try:
-            self._logs.write(self._disk(), changes, self._grown, beyond)
+            self._logs.write(self._disk(), changes, self._grown, leeway)
         except StorageError as error:
             return Failure(type(error).__name__, str(error))
         if self._refused:
@@ -291,15 +295,15 @@ class Journal:
                 self._refused.pop(place, None)
         return None
 
-    def _write_most(self, units: list[dict[bytes, Any]], beyond: bool = False) -> dict[bytes, Any]:
+    def _write_most(self, units: list[dict[bytes, Any]], leeway: Leeway = Leeway.NONE) -> dict[bytes, Any]:
         """Write as many of these as there is room for, each whole or not at all; the others come back."""
         together = {place: record for unit in units for place, record in unit.items()}
-        if not together or self._write(together, beyond) is None:
+        if not together or self._write(together, leeway) is None:
             return {}
         if len(units) == 1:
             return together
         half = len(units) // 2
-        return {**self._write_most(units[:half], beyond), **self._write_most(units[half:], beyond)}
+        return {**self._write_most(units[:half], leeway), **self._write_most(units[half:], leeway)}
 
     def _one_by_one(self, groups: list[_Group], now: Millis) -> list[Any]:
         """The batch cannot be written: write what can be, in order; the rest is taken back, in reverse."""
@@ -331,8 +335,8 @@ class Journal:
         again = event if type(event) is Received and type(event.message) in REPEATABLE else None
         failure = fallout.under(event, persists)
         if failure is None and persists:
-            beyond = any(persist.beyond for persist in persists)
-            failure = self._write({persist.place: persist.record for persist in persists}, beyond)
+            leeway = Leeway.ALL if any(persist.beyond for persist in persists) else Leeway.NONE
+            failure = self._write({persist.place: persist.record for persist in persists}, leeway)
             again = again if failure is None else None
         if failure is None:
             kept = fallout.sift(event, effects)

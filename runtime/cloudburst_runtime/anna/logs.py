@@ -13,6 +13,7 @@ value of many megabytes its share of one rewrite; and a value takes about twice 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from enum import Enum, auto
 from functools import reduce
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
@@ -36,13 +37,23 @@ Packed = Mapping[bytes, bytes | bytearray | None]
 """What is to lie under some places; None: nothing."""
 
 
+class Leeway(Enum):
+    """How much more than it is to have a storage may take for a write."""
+
+    NONE = auto()
+    MOST = auto()
+    """All that the disk has, but for what it takes to delete keys."""
+    ALL = auto()
+
+
 class Storage(Protocol):
     """What lies on disk, by place."""
 
-    def write(self, changes: Packed, beyond: bool = False) -> None:
-        """Write all of this, or, with an exception, nothing; it is on disk when this returns.
+    is_overdrawn: bool
+    """Whether it has more than it is to have, by some `Leeway`."""
 
-        ``beyond``: also if that is more than it is to have.
+    def write(self, changes: Packed, leeway: Leeway = Leeway.NONE) -> None:
+        """Write all of this, or, with an exception, nothing; it is on disk when this returns.
 
         Raises
         ------
@@ -109,7 +120,7 @@ class Logs:
     >>> from cloudburst_runtime.lattices import SetLattice
     >>> class Disk(dict):
     ...     read, close = dict.get, dict.clear
-    ...     def write(self, changes, beyond=False):
+    ...     def write(self, changes, leeway):
     ...         self.update(changes)
     ...         print(sum(len(data or b"") for data in changes.values()))
     >>> disk, logs, value = Disk(), Logs(), SetLattice({b"%d" % n: None for n in range(10_000)})
@@ -154,21 +165,25 @@ class Logs:
         return -1 if log is None or log.length >= PIECES_MAX else log.room - PIECE_BYTES
 
     def write(
-        self, storage: Storage, changes: dict[bytes, Any], grown: dict[bytes, Growth], beyond: bool = False
+        self,
+        storage: Storage,
+        changes: dict[bytes, Any],
+        grown: dict[bytes, Growth],
+        leeway: Leeway = Leeway.NONE,
     ) -> None:
         """Write records, or with None remove them, in one transaction, as `Storage.write` does bytes.
 
         ``grown``: by place, what is known of how versions came about, also of those that were never written.
         """
         try:
-            self._write(storage, changes, grown, beyond)
+            self._write(storage, changes, grown, leeway)
         except StorageFull:
             if grown.keys().isdisjoint(changes):
                 raise
-            self._write(storage, changes, {}, beyond)  # what later pieces have replaced takes no room then
+            self._write(storage, changes, {}, leeway)  # what later pieces have replaced takes no room then
 
     def _write(
-        self, storage: Storage, changes: dict[bytes, Any], grown: dict[bytes, Growth], beyond: bool
+        self, storage: Storage, changes: dict[bytes, Any], grown: dict[bytes, Growth], leeway: Leeway
     ) -> None:
         packed: dict[bytes, bytearray | None] = {}
         ending = {place: self._of[place] for place in self._of.keys() & changes.keys()}
@@ -187,7 +202,7 @@ class Logs:
         for place, log in ending.items():
             key = key_of(place)
             packed.update(dict.fromkeys(piece_place(key, log.first, index) for index in range(log.length)))
-        storage.write(packed, beyond)
+        storage.write(packed, leeway)
         for place in self._of.keys() & changes.keys():
             del self._of[place]
         self._of.update(going_on)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from cloudburst_runtime.anna.durable import FORMAT, Damaged, Kept, is_whole
-from cloudburst_runtime.anna.logs import Logs, Storage, read
+from cloudburst_runtime.anna.logs import Leeway, Logs, Storage, read
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.config import Config
@@ -146,7 +146,7 @@ def take_over(
         read_own, read_left = functools.partial(_read, disk), functools.partial(_read, left)
         changes = inherit(replica.records, read_own, left.found, read_left)
         try:
-            _write(disk, replica.keeper.logs, written(replica, changes), beyond=True)
+            _write(disk, replica.keeper.logs, written(replica, changes), Leeway.ALL)
         except StorageFull as error:
             raise StorageFull(f"what the store {name} has left cannot be taken over: {error}") from error
         finally:
@@ -154,7 +154,7 @@ def take_over(
         remove_state(config, name)
     if names:
         with contextlib.suppress(StorageFull):  # the next start finds them again
-            _write(disk, replica.keeper.logs, written(replica, forget_excess(replica.records)), beyond=True)
+            _write(disk, replica.keeper.logs, written(replica, forget_excess(replica.records)), Leeway.ALL)
 
 
 def publish_rest(disk: Disk, replica: ReplicaCore) -> None:
@@ -168,18 +168,18 @@ def publish_rest(disk: Disk, replica: ReplicaCore) -> None:
         _write(disk, replica.keeper.logs, finish(replica, functools.partial(_read, disk)))
 
 
-def _write(disk: Disk, logs: Logs, units: Iterable[list[Persist]], beyond: bool = False) -> None:
-    """Write what a store has taken over, much at a time; ``beyond``: its limit, if need be."""
+def _write(disk: Disk, logs: Logs, units: Iterable[list[Persist]], leeway: Leeway = Leeway.NONE) -> None:
+    """Write what a store has taken over, much at a time."""
     changes: dict[bytes, Kept | None] = {}
     nbytes = 0
     for unit in units:
         changes.update((each.place, each.record) for each in unit)
         nbytes += sum(each.record.nbytes for each in unit if isinstance(each.record, Stored))
         if len(changes) >= BATCH_MAX or nbytes >= BATCH_BYTES_MAX:
-            logs.write(disk.storage, changes, {}, beyond)
+            logs.write(disk.storage, changes, {}, leeway)
             changes, nbytes = {}, 0
     if changes:
-        logs.write(disk.storage, changes, {}, beyond)
+        logs.write(disk.storage, changes, {}, leeway)
 
 
 def _left_behind(state_dir: str) -> list[PeerName]:

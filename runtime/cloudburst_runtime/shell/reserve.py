@@ -19,12 +19,15 @@ from cloudburst_runtime.shell.libc import LIBC, failure
 
 RESERVE_BYTES_MIN, RESERVE_BYTES_MAX = 1 << 17, 3 << 19
 """In between, as much as is used. A deletion takes ten pages, and a five-hundredth of the value's size."""
+DELETIONS_SHARE = 0.5
+"""So much of it is not even for what was acknowledged, and is written at the end."""
 KEEP_SIZE = 1  # FALLOC_FL_KEEP_SIZE
 NO_ROOM = (errno.ENOSPC, errno.EDQUOT)
 
 
-def is_left_by(nbytes: int, path: str) -> bool:
-    """Whether a file has, or gets now, room for so many bytes and the reserve; true if nobody can tell.
+def is_left_by(nbytes: int, path: str, share: float = 1.0) -> bool:
+    """Whether a file has, or gets now, room for so many bytes and a share of the reserve; true if nobody can
+    tell.
 
     Examples
     --------
@@ -33,7 +36,7 @@ def is_left_by(nbytes: int, path: str) -> bool:
     ...     is_left_by(1000, file.name), os.path.getsize(file.name)
     (True, 0)
     """
-    reserve = min(max(nbytes, RESERVE_BYTES_MIN), RESERVE_BYTES_MAX)
+    reserve = int(share * min(max(nbytes, RESERVE_BYTES_MIN), RESERVE_BYTES_MAX))
     step = reserve // 4
     try:
         has = os.stat(path).st_blocks * 512  # asked each time: ext4 takes them back when a write fails

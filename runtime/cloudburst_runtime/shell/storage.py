@@ -25,7 +25,7 @@ from collections.abc import Callable, Iterator
 
 import lmdb
 
-from cloudburst_runtime.anna.logs import Packed
+from cloudburst_runtime.anna.logs import Leeway, Packed
 from cloudburst_runtime.errors import StorageError, StorageFull
 from cloudburst_runtime.shell import pages, reserve
 from cloudburst_runtime.shell.names import DATA_NAME
@@ -59,6 +59,8 @@ class LmdbStorage:
     ----------
     faults
         A line for people on each damage that was found.
+    is_overdrawn
+        Whether it is over its limit, or has taken of its reserve; true until the first write has told.
 
     Raises
     ------
@@ -84,6 +86,7 @@ class LmdbStorage:
         is_whole: Callable[[bytes, memoryview], bool] = lambda place, data: True,
     ) -> None:
         self.faults: list[str] = []
+        self.is_overdrawn = True
         self._is_whole = is_whole
         self._path = os.path.join(directory, DATA_NAME)
         self._bytes_max = bytes_max
@@ -136,13 +139,13 @@ class LmdbStorage:
 
     # ------------------------------------------------------------ writing
 
-    def write(self, changes: Packed, beyond: bool = False) -> None:
+    def write(self, changes: Packed, leeway: Leeway = Leeway.NONE) -> None:
         """Write all of this or nothing; None removes what is under a place.
 
         Parameters
         ----------
-        beyond
-            Whether the file may become larger than its limit by this, and use its reserve.
+        leeway
+            With any, the file may become larger than its limit by this, and use some or all of its reserve.
 
         Raises
         ------
@@ -151,11 +154,11 @@ class LmdbStorage:
         StorageError
             If it cannot be written for another reason.
         """
-        bytes_max = None if beyond else self._bytes_max
+        bytes_max = self._bytes_max if leeway is Leeway.NONE else None
         while True:
             try:
-                self._commit(changes, bytes_max, beyond)
-                return
+                used = self._commit(changes, bytes_max, leeway)
+                break
             except lmdb.MapFullError:
                 if bytes_max is not None:
                     raise self._full(f"it may have {bytes_max} bytes") from None
@@ -164,8 +167,12 @@ class LmdbStorage:
                 if self._is_full(error, changes):
                     raise self._full(str(error)) from error
                 raise StorageError(f"{self._path} cannot be written: {error}") from error
+        if self.is_overdrawn or leeway is not Leeway.NONE:
+            is_over_limit = self._bytes_max is not None and used > self._bytes_max
+            self.is_overdrawn = is_over_limit or not reserve.is_left_by(used, self._path)
 
-    def _commit(self, changes: Packed, bytes_max: int | None, beyond: bool) -> None:
+    def _commit(self, changes: Packed, bytes_max: int | None, leeway: Leeway) -> int:
+        """Write one transaction; how many bytes the pages of the records have then."""
         with self._env.begin(write=True) as transaction:
             before, written = self._used(transaction), 0
             # Removals first: else a full page is split for a deletion's record, and the limit refuses that.
@@ -179,9 +186,13 @@ class LmdbStorage:
             after = self._used(transaction)
             if bytes_max is not None and after > max(before, bytes_max):
                 raise lmdb.MapFullError("over the limit")
-            is_exempt = beyond or (after <= before and written <= PAGE_BYTES)
-            if not is_exempt and not reserve.is_left_by(max(after, before + written), self._path):
+            is_exempt = leeway is Leeway.ALL or (after <= before and written <= PAGE_BYTES)
+            taken, share = max(after, before + written), 1.0
+            if leeway is Leeway.MOST:  # this close, it matters that replaced pages are not free at once
+                taken, share = taken + min(before, len(changes) * PAGE_BYTES), reserve.DELETIONS_SHARE
+            if not is_exempt and not reserve.is_left_by(taken, self._path, share):
                 raise self._full(os.strerror(errno.ENOSPC))
+        return after
 
     def _used(self, transaction: lmdb.Transaction) -> int:
         """How many bytes the pages of the records have."""

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from random import Random
 
-from cloudburst_runtime.anna.logs import Packed
+from cloudburst_runtime.anna.logs import Leeway, Packed
 from cloudburst_runtime.errors import StorageFull
 
 Changes = dict[bytes, bytes | None]
@@ -33,6 +33,8 @@ class Disk:
     True
     """
 
+    is_overdrawn = False
+
     def __init__(self, luck: Random) -> None:
         self.written = 0
         """How many transactions were written."""
@@ -42,7 +44,7 @@ class Disk:
         self._synced: dict[bytes, bytes] = {}
         self._unsynced: dict[int, Changes] = {}
 
-    def write(self, changes: Packed, beyond: bool = False) -> None:
+    def write(self, changes: Packed, leeway: Leeway = Leeway.NONE) -> None:
         """Write a transaction, which is lost in a crash until it is synced.
 
         Raises
@@ -107,7 +109,7 @@ class Scratch(Disk):
     def __init__(self) -> None:
         super().__init__(Random(0))
 
-    def write(self, changes: Packed, beyond: bool = False) -> None:
+    def write(self, changes: Packed, leeway: Leeway = Leeway.NONE) -> None:
         """Write a transaction, which nobody waits for."""
         super().write(changes)
         self.sync(self.written)
