@@ -92,6 +92,7 @@ class Stores(Connection):
         That number stays with the key, whether it exists or not, until it is given another; stores that come
         and go change nothing about it, and with a ``state_dir`` it outlives the runtime. While there are
         fewer stores, all of them keep it. A key that is used very much is kept by more by itself.
+        All stores and caches know each such number: this takes some milliseconds more for every thousand.
 
         Parameters
         ----------

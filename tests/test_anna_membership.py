@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import patch
 
 import msgspec
 import pytest
@@ -524,3 +525,12 @@ def test_a_new_factor_has_no_other_keys_owners_looked_up() -> None:
         return bytecodes(lambda: owners.to_compare("s2"))
 
     assert cost(1_000) == cost(1)
+
+
+def test_a_settled_ring_has_no_key_dropped_that_is_not_here() -> None:
+    names, config = ["node", "s2"], Config()
+    ring = Ring(5, Members(names, dict.fromkeys(map(str, range(100)), 1)), 2, live=names, born=2)
+    store = StoreCore(config, ReplicaCore(config, "s2"))
+    with patch.object(store.replica, "discard", wraps=store.replica.discard) as discard:
+        store.handle(Received("node", ring), 0.0)
+    assert (store.owners.epoch, discard.call_count) == (5, 0)

@@ -266,7 +266,7 @@ class Reconciler:
             if self._name not in owners.keep(arc):
                 self._note_strays(keys)
                 self._unswept.append(arc)
-        self._note_strays(owners.apart)
+        self._note_strays(filter(self._replica.records.find, owners.apart))
         return self._sweep()
 
     def sweep(self, now: Millis) -> Effects:
