@@ -121,10 +121,10 @@ def up(
     durability
         With a ``state_dir``, when a put is acknowledged: ``"disk"`` (the default), when it is on disk, or
         ``"memory"``, when the store has it, which begins to write it a tenth of a second later, or sooner if
-        32 MiB wait. If there was no room for one then, or the store is over ``disk_limit``, all puts wait for
-        the disk, so that whoever writes hears of it. At the runtime's end a store has four seconds to write
-        the rest, also beyond ``disk_limit``; `down` warns if that was not enough, or the disk is full. (A
-        store on another host says so itself, in its output.) A deletion always waits for the disk.
+        32 MiB wait. If there was no room for one then, or the store has taken more than it may, all puts wait
+        for the disk, so that whoever writes hears of it. At the runtime's end a store has four seconds to
+        write the rest, also beyond ``disk_limit``; `down` warns if that was not enough, or the disk is full.
+        (A store on another host says so itself, in its output.) A deletion always waits for the disk.
     history
         How many versions of a key are kept, the current one included; see `Client.history`.
         For that, each put writes a set or map of up to 256 KB to ``state_dir`` whole; with 1, what it adds.

@@ -22,6 +22,7 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.errors import RuntimeUnavailable, StorageError, StorageFull
+from cloudburst_runtime.anna.logs import Leeway
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.lattices.wrap import is_shared
@@ -29,7 +30,7 @@ from cloudburst_runtime.launch import local, zygote
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.clock import RuntimeClock, wall_us
 from cloudburst_runtime.shell.disks import open_state, take_over
-from cloudburst_runtime.shell.storage import LOCK_NAME, claim
+from cloudburst_runtime.shell.storage import LOCK_NAME, SLACK_BYTES, LmdbStorage, claim
 from tests.full_disks import no_room_for_bytes
 from tests.processes.elsewhere import settled
 from tests.processes.test_arena import used
@@ -491,6 +492,17 @@ def test_a_store_that_begins_over_its_limit_acknowledges_nothing_that_it_has_no_
         cb.put("more", "x" * 500_000)
     cb.delete("k")
     cb.put("less", "x" * 100_000)
+
+
+def test_a_file_far_over_its_limit_takes_no_further_record_though_a_page_has_room(tmp_path: Path) -> None:
+    """Else what other stores hand it would go on splitting pages, and so making room for more."""
+    with contextlib.closing(LmdbStorage(str(tmp_path), 100_000)) as storage:
+        storage.write({b"handed": bytes(100_000 + SLACK_BYTES), b"old": b"1"}, Leeway.ALL)
+        with pytest.raises(StorageFull):
+            storage.write({b"new": b"1"})
+        storage.write({b"old": None, b"later": b"2"})
+        storage.write({b"handed": None})
+        storage.write({b"new": b"1"})
 
 
 def test_keys_that_are_deleted_before_they_are_written_do_not_evade_the_limit(tmp_path: Path) -> None:

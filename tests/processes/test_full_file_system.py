@@ -163,6 +163,23 @@ def test_what_is_written_at_the_end_leaves_room_to_delete_it(folder):
     )
 
 
+@pytest.mark.parametrize(("keys", "puts"), [(1, 200), (60, 1)])
+def test_the_end_writes_whatever_there_was_room_for_before(folder, keys, puts):
+    run(
+        folder,
+        f"""
+        from cloudburst_runtime.anna.logs import Leeway
+        from cloudburst_runtime.shell.storage import LmdbStorage
+        storage = LmdbStorage("state")
+        storage.write({{b"old %d" % number: bytes(10_000) for number in range(25)}})
+        fill_the_rest()
+        changes = {{b"%d/%d" % (key, seq): None for key in range({keys}) for seq in range({puts})}}
+        changes |= {{b"%d/{puts}" % key: bytes(5_000 // {keys}) for key in range({keys})}}
+        storage.write(changes, Leeway.MOST)
+        """,
+    )
+
+
 def test_a_spill_file_that_cannot_be_made_is_a_full_disk_and_is_made_when_there_is_room(folder):
     run(
         folder,

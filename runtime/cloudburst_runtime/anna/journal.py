@@ -9,8 +9,8 @@ If the transaction cannot be written, each event's part is tried by itself. Wher
 event was to send is dropped, as if the network had lost it, and the core hears `Unwritten`: it takes the
 change back and refuses the request. Later events of the batch that have seen the change fall with it
 (`fallout`). What was answered already, since nobody waited, is *refused*: it is kept and tried again, and
-until the disk has it, everybody waits, so that who writes hears of a full disk. So it is while that is
-overdrawn.
+until the disk has it, everybody waits, so that who writes hears of a full disk. Everybody also waits while
+the disk has more than it is to have (`Storage.is_overdrawn`).
 A read that lets values leave memory is answered also if there is no room for them: they stay. Nor does
 anything fail for a spare removal, which needs room too on a disk that is quite full: that is `litter`.
 
@@ -166,7 +166,7 @@ class Journal:
         return self._settle(groups, now, flush)
 
     def flush(self) -> bool:
-        """This is the end: write what was acknowledged, beyond any limit; whether the disk has taken all."""
+        """This is the end: write what was acknowledged, with `Leeway.MOST`; whether all is on disk."""
         self._sweep()
         return not self._write_most(_by_key({**self._refused, **self._staged}), Leeway.MOST)
 
@@ -230,7 +230,7 @@ class Journal:
         batch, self._batch = self._batch, {}
         if batch or self._staged:
             persists = [persist for group in groups for persist in group.persists]
-            if flush or any(persist.sync for persist in persists) or (persists and self._is_full()):
+            if flush or any(persist.sync for persist in persists) or (persists and self._must_all_wait()):
                 if self._write({**self._staged, **batch}) is not None:
                     return self._one_by_one(groups, now)
                 self._staged.clear()
@@ -246,7 +246,7 @@ class Journal:
             return groups[0].effects
         return [effect for group in groups for effect in group.effects]
 
-    def _is_full(self) -> bool:
+    def _must_all_wait(self) -> bool:
         return bool(self._refused) or (self.storage is not None and self.storage.is_overdrawn)
 
     def _stage(self, batch: dict[bytes, Any], persists: list[Persist]) -> int:

@@ -174,25 +174,34 @@ class LmdbStorage:
     def _commit(self, changes: Packed, bytes_max: int | None, leeway: Leeway) -> int:
         """Write one transaction; how many bytes the pages of the records have then."""
         with self._env.begin(write=True) as transaction:
-            before, written = self._used(transaction), 0
+            before, written, removed, put = self._used(transaction), 0, 0, 0
+            records = transaction.stat(self._main)["entries"]
             # Removals first: else a full page is split for a deletion's record, and the limit refuses that.
             for place, data in changes.items():
                 if data is None:
-                    transaction.delete(place)
+                    removed += transaction.delete(place)
             for place, data in changes.items():
                 if data is not None:
                     transaction.put(place, data)
-                    written += len(data)
+                    written, put = written + len(data), put + 1
             after = self._used(transaction)
-            if bytes_max is not None and after > max(before, bytes_max):
-                raise lmdb.MapFullError("over the limit")
+            if bytes_max is not None and after > bytes_max:
+                # What no limit refuses splits pages, which would make room for new records without end.
+                is_far_over = after > bytes_max + SLACK_BYTES
+                if after > before or (is_far_over and transaction.stat(self._main)["entries"] > records):
+                    raise lmdb.MapFullError("over the limit")
             is_exempt = leeway is Leeway.ALL or (after <= before and written <= PAGE_BYTES)
-            taken, share = max(after, before + written), 1.0
-            if leeway is Leeway.MOST:  # this close, it matters that replaced pages are not free at once
-                taken, share = taken + min(before, len(changes) * PAGE_BYTES), reserve.DELETIONS_SHARE
-            if not is_exempt and not reserve.is_left_by(taken, self._path, share):
+            copied = min(before, (removed + put) * PAGE_BYTES)
+            if not is_exempt and not self._has_room(max(after, before + written), copied, leeway):
                 raise self._full(os.strerror(errno.ENOSPC))
         return after
+
+    def _has_room(self, nbytes: int, copied: int, leeway: Leeway) -> bool:
+        """For records of so many bytes; ``copied``: of the pages that they replace, not free as yet."""
+        if reserve.is_left_by(nbytes, self._path):
+            return True
+        share = reserve.DELETIONS_SHARE
+        return leeway is Leeway.MOST and reserve.is_left_by(nbytes + copied, self._path, share)
 
     def _used(self, transaction: lmdb.Transaction) -> int:
         """How many bytes the pages of the records have."""
