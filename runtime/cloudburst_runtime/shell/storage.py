@@ -174,24 +174,25 @@ class LmdbStorage:
     def _commit(self, changes: Packed, bytes_max: int | None, leeway: Leeway) -> int:
         """Write one transaction; how many bytes the pages of the records have then."""
         with self._env.begin(write=True) as transaction:
-            before, written, removed, put = self._used(transaction), 0, 0, 0
-            records = transaction.stat(self._main)["entries"]
+            before, records_before = self._used(transaction)
+            written = touched = 0
             # Removals first: else a full page is split for a deletion's record, and the limit refuses that.
             for place, data in changes.items():
                 if data is None:
-                    removed += transaction.delete(place)
+                    touched += transaction.delete(place)
             for place, data in changes.items():
                 if data is not None:
                     transaction.put(place, data)
-                    written, put = written + len(data), put + 1
-            after = self._used(transaction)
+                    written += len(data)
+                    touched += 1
+            after, records = self._used(transaction)
             if bytes_max is not None and after > bytes_max:
                 # What no limit refuses splits pages, which would make room for new records without end.
                 is_far_over = after > bytes_max + SLACK_BYTES
-                if after > before or (is_far_over and transaction.stat(self._main)["entries"] > records):
+                if after > before or (is_far_over and records > records_before):
                     raise lmdb.MapFullError("over the limit")
             is_exempt = leeway is Leeway.ALL or (after <= before and written <= PAGE_BYTES)
-            copied = min(before, (removed + put) * PAGE_BYTES)
+            copied = min(before, touched * PAGE_BYTES)
             if not is_exempt and not self._has_room(max(after, before + written), copied, leeway):
                 raise self._full(os.strerror(errno.ENOSPC))
         return after
@@ -203,10 +204,11 @@ class LmdbStorage:
         share = reserve.DELETIONS_SHARE
         return leeway is Leeway.MOST and reserve.is_left_by(nbytes + copied, self._path, share)
 
-    def _used(self, transaction: lmdb.Transaction) -> int:
-        """How many bytes the pages of the records have."""
+    def _used(self, transaction: lmdb.Transaction) -> tuple[int, int]:
+        """How many bytes the pages of the records have, and how many records there are."""
         stat = transaction.stat(self._main)
-        return int(stat["psize"] * (stat["branch_pages"] + stat["leaf_pages"] + stat["overflow_pages"]))
+        count = stat["branch_pages"] + stat["leaf_pages"] + stat["overflow_pages"]
+        return stat["psize"] * count, stat["entries"]
 
     def _is_full(self, error: lmdb.Error, changes: Packed) -> bool:
         """Whether the disk is: LMDB calls a write that was cut short an input/output error."""
