@@ -91,6 +91,20 @@ def test_that_there_was_no_such_key_before_is_not_known(desk):
     assert desk.get("z").kind == "ConsistencyError"
 
 
+@pytest.mark.parametrize("before", [History, GetVersion])
+def test_a_key_that_is_deleted_while_its_history_is_gone_through_is_read_as_absent(desk, before):
+    assert desk.get("x") == 10
+    desk.plain(15, "z", "plain")
+    desk.publish(20, "x", "z")
+
+    def meanwhile(message: Any) -> None:
+        if isinstance(message, before):
+            desk.delete("z")
+
+    desk.lost = meanwhile
+    assert desk.get("z") is None
+
+
 def test_the_absence_of_a_key_is_read_like_a_value(desk):
     assert desk.get("z") is None
     desk.publish(20, "y", "z")

@@ -156,6 +156,7 @@ LEVEL_REGRESSIONS = (
     ("dsc/contested/moving", 7007),  # two owners began the same generation, and the later ended nothing
     ("lww/contested/ambush", 7103),  # the same
     ("dsc/deleting/abroad/full", 9523),  # gossip that came before its ring was refused, and acknowledged
+    ("atomic/mixed/ambush", 9538),  # a block failed for a key that was deleted while it asked for its history
 )
 
 

@@ -3,7 +3,8 @@
 Law: what `Block` calls late or torn is not shown. Where the store has something older than what is due, the
 record of the transaction has what is to be read; it is put there before it is shown, for others read it next.
 Where what the store has is torn, the key's history may have a version from before; or the record may, if
-that one came too late for the history. Else the read fails, and the block is to begin again.
+that one came too late for the history. Else the key is read once more, for it may have been deleted
+meanwhile; then the read fails, and the block is to begin again.
 
 As `executor/admission.py` does for calls, whose attempts begin again by themselves.
 """
@@ -153,7 +154,7 @@ class Admission:
         return list(self._store.write(number, key, part, now, terms=transactions.unless_deleted(part)))
 
     def _read_again(self, reading: Reading, now: Millis) -> Effects:
-        """The record is gone: then what it had is in the store."""
+        """A record is gone, so what it had is in the store; or a history is, maybe with its key."""
         if reading.again:
             return self._give_up(reading)
         reading.again = True
@@ -195,7 +196,7 @@ class Admission:
     def _end_of_history(self, reading: Reading, now: Millis) -> Effects:
         due = reading.session.due(reading.key)
         if due is None or due.transaction == PLAIN:
-            return self._give_up(reading)
+            return self._read_again(reading, now)
         return self._read_record(reading, due, now)
 
     # ------------------------------------------------------------ nothing goes
