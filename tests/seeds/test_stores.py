@@ -10,6 +10,7 @@ from cloudburst_runtime.sim.run import (
     ALONE,
     FILLING,
     IN_TURN,
+    LIGHT,
     LISTING,
     VERSIONS,
     run,
@@ -20,11 +21,18 @@ ALONE_SEEDS = 32
 VERSIONS_SEEDS = 24
 LISTING_SEEDS = 12
 FILLING_SEEDS = 12
+LIGHT_SEEDS = 6
 
 
 @pytest.mark.parametrize("scenario", [FILLING, f"{FILLING}/stores"])
 def test_nobody_is_shown_what_a_full_disk_refuses_and_nothing_else_is_lost(scenario):
     for seed in range(FILLING_SEEDS):
+        check(seed, scenario)
+
+
+@pytest.mark.parametrize("scenario", [LIGHT, f"{LIGHT}/stores"])
+def test_nor_of_what_was_acknowledged_before_a_full_disk_was_asked(scenario):
+    for seed in range(LIGHT_SEEDS):
         check(seed, scenario)
 
 

@@ -7,6 +7,7 @@ from typing import Any
 
 from cloudburst_runtime.ids import NODE, Millis, PeerName
 from cloudburst_runtime.messages import AddStore, Done, Gossip, RemoveStore, StoreAdded
+from cloudburst_runtime.sim.disk import Disk
 from cloudburst_runtime.sim.workload import Session
 from cloudburst_runtime.sim.world import World, unheeded
 from cloudburst_runtime.wire import unpack
@@ -25,13 +26,18 @@ def plan(world: World, sessions: list[Session]) -> None:
         world.at(start + time, _crash_executor, world, luck.random())
     for time in world.faults.store_crashes:
         world.at(start + time, _crash_store, world, luck.random())
-    changes = world.random("members")
-    for time in world.faults.store_changes:
-        world.at(start + time, _change_stores, world, sessions[0], changes.random())
+    plan_changes(world, sessions[0])
     for time in world.faults.ambushes:
         world.at(start + time, _lie_in_wait, world)
     if world.faults.client_crash is not None:
         world.at(start + world.faults.client_crash, _crash_client, world, sessions[-1])
+
+
+def plan_changes(world: World, session: Session) -> None:
+    """Ask for more stores and for fewer, at the times of the fault plan from now on."""
+    luck = world.random("members")
+    for time in world.faults.store_changes:
+        world.at(world.now + time, _change_stores, world, session, luck.random())
 
 
 def plan_stores(world: World, session: Session, span: Millis) -> None:
@@ -44,14 +50,27 @@ def plan_stores(world: World, session: Session, span: Millis) -> None:
 
 
 def plan_spells(world: World, span: Millis) -> None:
-    """Let disks be full for a while, at times of the next ``span``, if the fault plan has that."""
+    """Let disks be full for a while, and be overdrawn or not, at times of the next ``span``, if the fault
+    plan has that."""
     luck = world.random(f"spells/{world.lives}")
     for _ in range(luck.randint(2, 6) if world.faults.full else 0):
         world.after(luck.uniform(0.0, span), _fill, world, luck, luck.uniform(0.0, span / 2))
+    debts = world.random(f"debts/{world.lives}")
+    for _ in range(debts.randint(0, 4) if world.faults.full else 0):
+        world.after(debts.uniform(0.0, span), _overdraw, world, debts)
+
+
+def _disks(world: World) -> list[Disk]:
+    return [each.disk for each in (world.node(), *world.stores()) if each.disk is not None]
+
+
+def _overdraw(world: World, luck: Random) -> None:
+    for disk in _disks(world):
+        disk.is_overdrawn = luck.random() < 0.5
 
 
 def _fill(world: World, luck: Random, span: Millis) -> None:
-    disks = [each.disk for each in (world.node(), *world.stores()) if each.disk is not None]
+    disks = _disks(world)
     if world.now < world.faults.heal_at:
         world.history.note(world.now, "disk", "full")
         for disk in luck.sample(disks, luck.randint(1, len(disks))):

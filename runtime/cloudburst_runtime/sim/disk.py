@@ -33,13 +33,13 @@ class Disk:
     True
     """
 
-    is_overdrawn = False
-
     def __init__(self, luck: Random) -> None:
         self.written = 0
         """How many transactions were written."""
         self.refuses = 0.0
         """How likely there is no room for a transaction."""
+        self.is_overdrawn = False
+        """Whether it says that it has more than it is to have; that refuses nothing."""
         self._luck = luck
         self._synced: dict[bytes, bytes] = {}
         self._unsynced: dict[int, Changes] = {}

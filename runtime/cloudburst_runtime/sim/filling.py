@@ -5,6 +5,9 @@ to sets, one of which is large enough to be a log, and to counters; each amount 
 that a count says which additions it has, and is checked as a set is. Another set is deleted again and
 again. Now and then all processes end.
 
+With ``durability="memory"`` only one client in three waits for the disk. Then stores join and leave, and
+nobody ends until there has been room for a while: so nothing that was acknowledged may be lost.
+
 Law: nobody is shown what is taken back, and what was refused has not happened, unless it was sent twice.
 """
 
@@ -111,7 +114,7 @@ def drive(world: World) -> list[str]:
     _weigh_down(world)
     for life in range(1, LIVES + 1):
         fillers = _live(world, life, added)
-        if life < LIVES:
+        if life < LIVES and not _is_light(world):
             restarts.crash(world, fillers, amid=True)
     world.run(max(world.now, world.faults.heal_at) + restarts.REST_MS)
     wrong = [*rest.pending(world), *rest.of_two_minds(world, cut=[LARGE])]
@@ -124,6 +127,10 @@ def drive(world: World) -> list[str]:
     wrong += refused(history, world.config.resend_ms)
     wrong += [*checkers.ends(history), *checkers.orders(history), *checkers.owned(history)]
     return [*wrong, *growing.shrunk(history), *revived(history)]
+
+
+def _is_light(world: World) -> bool:
+    return world.config.durability == "memory"
 
 
 def _has_changes(world: World) -> bool:
@@ -145,13 +152,16 @@ def _live(world: World, life: int, added: Counter[str]) -> list[Filler]:
     for number in range(1, CLIENTS + 1):
         name = f"c{life}{number}"
         filler = Filler(world.start_client(name), world.random(f"filling/{name}"), added)
+        filler.client.core.requests.store.sync |= number == 1
         for time in together:
             world.after(time + filler.random.uniform(0.0, 3.0), filler.burst, life)
         filler.fill_own()
         filler.go()
         fillers.append(filler)
     crashes.plan_spells(world, LIFE_MS)
-    if _has_changes(world):
+    if _is_light(world) and life == 1:
+        crashes.plan_changes(world, fillers[0])
+    elif _has_changes(world):
         crashes.plan_stores(world, fillers[0], LIFE_MS)
     world.run(world.now + LIFE_MS)
     return fillers

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from cloudburst_runtime.anna import commits, estates, inherit
+from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.stored import Change
@@ -39,6 +40,7 @@ class Mutant(NamedTuple):
     node: type[NodeCore] = NodeCore
     replica: type[ReplicaCore] = ReplicaCore
     store: type[StoreCore] = StoreCore
+    journal: type[Journal] = Journal
     session: type[ClientSession] = ClientSession
     take_over: Callable[..., Iterator[Change]] = inherit.inherit
     finish: Callable[..., Iterator[list[Persist]]] = commits.finish

@@ -78,6 +78,9 @@ HEAVY = "/heavy"
 FILLING = "filling"
 """The scenario of bursts of writes, of which a full disk refuses some."""
 
+LIGHT = "filling/light"
+"""The same with writes that do not wait for the disk."""
+
 BLOCKS = "atomic/blocks"
 """The scenario of clients whose reads go together."""
 
@@ -255,8 +258,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     VERSIONS: versions.drive,
     VERSIONS + TIGHT: versions.drive,
     LISTING: listing.drive,
-    FILLING: filling.drive,
-    FILLING + STORES: filling.drive,
+    **{name + stores: filling.drive for name in (FILLING, LIGHT) for stores in ("", STORES)},
     **{f"{NESTED}/{name}": partial(nested.drive, kind) for name, kind in nested.KINDS.items()},
     **{level + stores: executions.at(level) for stores in ("", STORES, AMBUSH) for level in LEVELS},
     **{level + RACES + stores: races.at(level) for stores in ("", STORES) for level in LEVELS},
@@ -336,7 +338,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         plan = faults.silencing(seed, plan)
     if scenario == BEHIND:
         plan = faults.falling_behind(seed, plan)
-    if scenario.startswith((VERSIONS, LISTING)):
+    if scenario.startswith((VERSIONS, LISTING, LIGHT)):
         plan = faults.moving(seed, plan)
     if scenario.endswith(MOVING):
         plan = faults.lagging(seed, plan)
@@ -345,6 +347,8 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
     config = faults.config(seed, plan)
     if scenario.startswith(FILLING):
         config = faults.with_little_room(seed, config)
+    if scenario.startswith(LIGHT):
+        config = replace(config, durability="memory")
     if scenario.endswith((STORES, AMBUSH, VERSIONS, LISTING, TIGHT, MOVING)):
         config = faults.with_stores(seed, config)
     if scenario.endswith(TIGHT):

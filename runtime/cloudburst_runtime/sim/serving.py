@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any
 
 from cloudburst_runtime.anna.entrusted import Entrusted, in_order, lasting
 from cloudburst_runtime.anna.inherit import begin_anew, forget_excess, written
-from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.logs import read
 from cloudburst_runtime.anna.recovery import Recovered, recover
 from cloudburst_runtime.anna.replica import ReplicaCore
@@ -50,7 +49,7 @@ class ServingProcess(Process):
     def serve(self) -> None:
         """Stand before the core, which is there."""
         flush_ms, logs = self.world.config.flush_ms, self.replica.keeper.logs
-        self._journal = Journal(self.core, self.disk, Scratch, flush_ms, logs)
+        self._journal = self.world.mutant.journal(self.core, self.disk, Scratch, flush_ms, logs)
 
     def start(self) -> None:
         """Bring the core to life."""

@@ -14,6 +14,8 @@ from cloudburst_runtime.anna.arcs import Lacking
 from cloudburst_runtime.anna.commits import committed, publish
 from cloudburst_runtime.anna.deltas import Deltas
 from cloudburst_runtime.anna.estates import come_back
+from cloudburst_runtime.anna.journal import Journal
+from cloudburst_runtime.anna.logs import Growth
 from cloudburst_runtime.anna.past import Origin
 from cloudburst_runtime.anna.recovery import Recovered
 from cloudburst_runtime.anna.replica import ReplicaCore
@@ -135,6 +137,20 @@ class _Negligent(ReplicaCore):
 class _Unrepentant(ReplicaCore):
     def _unwritten(self, event: Unwritten) -> Any:
         return super()._unwritten(Unwritten(event.event, [], event.failure))
+
+
+class _Resigned(Journal):
+    def _one_by_one(self, groups: Any, now: Millis) -> Any:
+        effects = super()._one_by_one(groups, now)
+        self._refused.clear()
+        return effects
+
+
+class _Curt(Journal):
+    def _gather(self, place: bytes, growth: Growth) -> int:
+        if (before := self._grown.pop(growth.upon, None)) is not None:
+            self._grown[place] = Growth(before.upon, growth.part)
+        return growth.part.nbytes
 
 
 def _half(replica: ReplicaCore, read: Any) -> Iterator[list[Persist]]:
@@ -312,6 +328,16 @@ STORE_MUTANTS: dict[str, Mutant] = {
     ),
     "replica-keeps-refused": Mutant(
         "what a full disk has refused stays in memory", replica=_Unrepentant, scenario="filling"
+    ),
+    "journal-drops-refused": Mutant(
+        "what was acknowledged and found no room is not tried again",
+        journal=_Resigned,
+        scenario="filling/light",
+    ),
+    "journal-skips-parts": Mutant(
+        "of the additions that wait for the disk, a log gets the last alone",
+        journal=_Curt,
+        scenario="filling/light",
     ),
     "atomic-half": Mutant(
         "of what a call had committed, half is published at a restart",
