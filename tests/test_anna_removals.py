@@ -13,9 +13,9 @@ from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Timer
 from cloudburst_runtime.ids import NODE
-from cloudburst_runtime.messages import Delete, Failed, Members, Put, PutReply, Ring
+from cloudburst_runtime.messages import Delete, Failed, Keys, Members, Put, PutReply, Ring
 from tests.owners_world import KEY, FillingDisk, Net
-from tests.stored import Store
+from tests.stored import KEPT, Store
 from tests.test_logs import element
 
 SPILLING = Config(memory_bytes_max=3_000, history_max=1)
@@ -70,6 +70,20 @@ def test_no_limit_refuses_to_delete_a_value_though_it_never_was_on_disk():
     assert type(store.put("k", 1, "too much", sync=False)) is PutReply
     assert type(store.ask(Delete, "k", 9)) is PutReply
     assert type(store.ask(Delete, "never there", 10)) is Failed
+
+
+def test_a_read_is_answered_though_the_results_that_expire_with_it_cannot_be_deleted_yet():
+    store = Store(disk := FillingDisk())
+    for stamp, key in enumerate(["k", "result/c1/1", "result/c1/2"], 1):
+        store.put(key, stamp, key)
+    store = Store(disk, replace(KEPT, results_max=1))
+    disk.is_full = disk.is_overdrawn = True
+    assert store.text("k") == "k"
+    assert store.ask(Keys).keys == ["k", "result/c1/2"]
+    assert type(store.put("more", 9, "more", sync=False)) is Failed
+    disk.is_full = False
+    store.journal.handle(Timer(journal.TIMER), 1.0)
+    assert Store(disk).ask(Keys).keys == ["k", "result/c1/2"]
 
 
 def test_while_a_deletion_has_the_disk_over_its_limit_every_put_waits_for_it():

@@ -9,7 +9,7 @@ If the transaction cannot be written, each event's part is tried by itself. Wher
 event was to send is dropped, as if the network had lost it, and the core hears `Unwritten`: it takes the
 change back and refuses the request. Later events of the batch that have seen the change fall with it
 (`fallout`). What was answered already, since nobody waited, is *refused*: it is kept and tried again, and
-until the disk has it, everybody waits, so that who writes hears of a full disk. Everybody also waits while
+until the disk has it, every put waits, so that who writes hears of a full disk. It also waits while
 the disk has more than it is to have (`Storage.is_overdrawn`).
 A read that lets values leave memory is answered also if there is no room for them: they stay. Nor does
 anything fail for a spare removal, which needs room too on a disk that is quite full: that is `litter`.
@@ -230,7 +230,7 @@ class Journal:
         batch, self._batch = self._batch, {}
         if batch or self._staged:
             persists = [persist for group in groups for persist in group.persists]
-            if flush or any(persist.sync for persist in persists) or (persists and self._must_all_wait()):
+            if flush or any(persist.sync for persist in persists) or self._must_wait(persists):
                 if self._write({**self._staged, **batch}) is not None:
                     return self._one_by_one(groups, now)
                 self._staged.clear()
@@ -246,8 +246,10 @@ class Journal:
             return groups[0].effects
         return [effect for group in groups for effect in group.effects]
 
-    def _must_all_wait(self) -> bool:
-        return bool(self._refused) or (self.storage is not None and self.storage.is_overdrawn)
+    def _must_wait(self, persists: list[Persist]) -> bool:
+        """Whether these bring a value while room is short. Results expire amid any request, also a read."""
+        is_short = bool(self._refused) or (self.storage is not None and self.storage.is_overdrawn)
+        return is_short and any(_has_value(persist.record) for persist in persists)
 
     def _stage(self, batch: dict[bytes, Any], persists: list[Persist]) -> int:
         """Let this wait, too; how many bytes are left to write of what has waited before."""
@@ -367,6 +369,10 @@ class Journal:
 
 def _is_litter(persist: Persist) -> bool:
     return persist.spare and persist.record is None
+
+
+def _has_value(record: Any) -> bool:
+    return type(record) is Stored and record.lattice is not None
 
 
 def _nbytes(record: Any) -> int:
