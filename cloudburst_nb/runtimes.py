@@ -111,6 +111,12 @@ def ensure() -> Client:
     return client
 
 
+def as_it_is() -> Client:
+    """The same without registering what waits for that, which a full disk may refuse."""
+    client = state.current
+    return _begin() if client is None or client.closed else client
+
+
 def settle(client: Connection) -> None:
     """Register what was defined in this process and is not, if ``client`` is the one in use."""
     current = state.current

@@ -269,6 +269,8 @@ class Keys(Connection):
         ------
         ConsistencyError
             In a function whose call is at ``"atomic"``.
+        StorageFull
+            At the ``disk_limit``, if there is no such key: that deletion is noted too, and frees nothing.
 
         Examples
         --------

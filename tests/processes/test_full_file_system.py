@@ -194,3 +194,30 @@ def test_a_spill_file_that_cannot_be_made_is_a_full_disk_and_is_made_when_there_
         cb.down()
         """,
     )
+
+
+def test_a_function_that_the_disk_has_already_needs_no_room_and_a_new_one_hinders_no_deletion(folder):
+    run(
+        folder,
+        """
+        def sized(name):
+            ballast = name * 6_000
+            return cb.function(lambda: len(ballast), name=name)
+
+        cb.up(executors=1, state_dir="state")
+        old = sized("a")
+        keys = put_until_refused(100_000, 3_000, 100)
+        cb.down()
+        fill_the_rest()
+        cb.up(executors=1, state_dir="state")
+        assert old().get() == 6_000
+        cb.down()
+        new = sized("b")
+        cb.up(executors=1, state_dir="state")
+        assert len(cb.keys()) == len(keys)
+        for key in keys:
+            cb.delete(key)
+        assert new().get() == 6_000
+        cb.down()
+        """,
+    )

@@ -285,7 +285,7 @@ class SchedulerCore:
         )
         if sets_aside:
             effects += self.retention.set_aside(now)
-        written = self._persist(function_place(spec.name), spec, before)
+        written = [] if spec == before else self._persist(function_place(spec.name), spec, before)
         moved = self.registry.all_batchers() != batchers  # they have executors of their own
         return written + pins + effects + (self.grants.refresh(now) if moved else [])
 
