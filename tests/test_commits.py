@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -13,11 +14,13 @@ from cloudburst_runtime.anna.stored import Cold, Stored
 from cloudburst_runtime.anna.transactions import from_record, record_of
 from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.config import Config
+from cloudburst_runtime.errors import StorageFull
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.lattices import LWW, Atomic, MapLattice, Max
 from cloudburst_runtime.lattices.atomic import RECORDS_PREFIX
 from cloudburst_runtime.messages import Entry
-from cloudburst_runtime.shell.disks import Disk, open_state, publish_rest
+from cloudburst_runtime.shell.disks import Disk, open_node, open_state, publish_rest
+from cloudburst_runtime.shell.storage import LmdbStorage
 from cloudburst_runtime.values import decode, encode
 
 KEYS = ("a", "b", "large")
@@ -118,13 +121,20 @@ def test_what_was_deleted_before_is_written_anew(config: Config) -> None:
     assert after(config)["a"] == "a"
 
 
-def test_without_room_it_is_left_to_the_next_start(config: Config, tmp_path: Path) -> None:
+def test_without_room_it_is_left_to_the_next_start(config: Config) -> None:
     leave(config)
-    tight = Config(state_dir=str(tmp_path), disk_bytes_max=4096)
-    disk, replica = begin(tight)
-    publish_rest(disk, replica)
+    with patch.object(LmdbStorage, "write", side_effect=StorageFull("there is no room")):
+        disk, replica = open_node(config)
+    assert disk is not None
+    assert list(replica.records.live) == [RECORD], "nothing is in memory that the disk lacks"
     disk.storage.close()
     assert after(config) == {"a": "a", "b": "b", "large": "large"}
+
+
+def test_no_limit_refuses_it(config: Config, tmp_path: Path) -> None:
+    leave(config)
+    tight = Config(state_dir=str(tmp_path), disk_bytes_max=4096)
+    assert after(tight) == after(config) == {"a": "a", "b": "b", "large": "large"}
 
 
 def test_what_a_user_has_named_like_a_record_stays(config: Config) -> None:

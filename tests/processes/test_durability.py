@@ -596,7 +596,7 @@ def test_what_executors_add_and_keep_side_by_side_goes_on_after_a_restart(tmp_pa
 def test_a_node_without_a_state_dir_imports_nothing_that_reads_one():
     code = (
         "import sys; from cloudburst_runtime.shell import node\n"
-        "assert node.open_state(node.Config(), 'node') is None\n"
+        "assert node.open_node(node.Config())[0] is None\n"
         "print(*sys.modules)"
     )
     imported = set(subprocess.check_output([sys.executable, "-c", code], text=True, timeout=60).split())

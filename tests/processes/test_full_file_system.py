@@ -221,3 +221,43 @@ def test_a_function_that_the_disk_has_already_needs_no_room_and_a_new_one_hinder
         cb.down()
         """,
     )
+
+
+@pytest.mark.parametrize("nbytes", [150_000, 700_000])
+def test_the_rest_of_an_atomic_call_is_published_at_a_start_though_the_disk_is_full(folder, nbytes):
+    run(
+        folder,
+        f"""
+        def start():
+            cb.up(executors=1, state_dir="state", store_memory=1_000_000)
+
+        def both():
+            for key in cb.keys("k"):  # so that no other value stays in memory
+                cb.get(key)
+            return cb.get("a")[:3], cb.get("b")[:3]
+
+        @cb.function
+        def write(cloudburst):
+            cloudburst.put("a", "new")
+            cloudburst.put("b", "new".ljust({nbytes}))
+
+        start()
+        cb.put("a", "old")
+        cb.put("b", "old")
+        cb.put("room", bytes({nbytes} * 3 // 2))
+        put_until_refused(100_000, 3_000)
+        cb.delete("room")
+        assert "no room" in str(write(consistency="atomic").exception())
+        assert both() == ("new", "old")
+        cb.down()
+        fill_the_rest()
+        start()
+        assert cb.get("b")[:3] == both()[1] == "new"
+        for key in cb.keys("k"):
+            cb.delete(key)
+        cb.down()
+        start()
+        assert both() == ("new", "new")
+        cb.down()
+        """,
+    )

@@ -157,15 +157,46 @@ def take_over(
             _write(disk, replica.keeper.logs, written(replica, forget_excess(replica.records)), Leeway.ALL)
 
 
-def publish_rest(disk: Disk, replica: ReplicaCore) -> None:
+def publish_rest(disk: Disk, replica: ReplicaCore) -> bool:
     """Publish what atomic calls had committed when the runtime before ended, and forget their records.
 
-    Where there is no room for that, it is left to the next start.
+    Whether there was room for that; if not, the replica has values that the disk lacks, and is of no use.
     """
     from cloudburst_runtime.anna.commits import finish
 
-    with contextlib.suppress(StorageFull):
-        _write(disk, replica.keeper.logs, finish(replica, functools.partial(_read, disk)))
+    try:
+        _write(disk, replica.keeper.logs, finish(replica, functools.partial(_read, disk)), Leeway.MOST)
+    except StorageFull:
+        return False
+    return True
+
+
+def open_node(config: Config) -> tuple[Disk | None, ReplicaCore]:
+    """The node's own store, after `take_over` and `publish_rest`; without room the latter is left to the next
+    start.
+
+    Raises
+    ------
+    StorageError
+        As of `open_state` and `take_over`.
+    """
+    disk, replica = _open_own(config)
+    if disk is not None:
+        take_over(config, disk, replica)
+        if not publish_rest(disk, replica):
+            said = disk.found.said
+            disk.storage.close()
+            del disk, replica  # or all would be in memory twice
+            return _open_own(config, said)
+    return disk, replica
+
+
+def _open_own(config: Config, said: list[str] | None = None) -> tuple[Disk | None, ReplicaCore]:
+    """``said``: of damage, when it was opened before."""
+    disk = open_state(config, NODE)
+    if disk is not None and said is not None:
+        disk.found.said = said
+    return disk, ReplicaCore(within_memory(config), NODE, None if disk is None else disk.found)
 
 
 def _write(disk: Disk, logs: Logs, units: Iterable[list[Persist]], leeway: Leeway = Leeway.NONE) -> None:

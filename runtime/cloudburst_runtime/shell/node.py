@@ -29,7 +29,7 @@ from cloudburst_runtime.shell import arena_file, heap
 from cloudburst_runtime.shell.arena import Heir
 from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms, wall_us
-from cloudburst_runtime.shell.disks import open_scratch, open_state, publish_rest, take_over, within_memory
+from cloudburst_runtime.shell.disks import open_node, open_scratch
 from cloudburst_runtime.shell.holding import HOLDING, RETURNING, as_store
 from cloudburst_runtime.shell.leaving import marks_in
 from cloudburst_runtime.shell.loop import Loop
@@ -120,12 +120,9 @@ def run_node(
     HOLDING.on_release = heir.free
     clock = RuntimeClock(directory)
     try:
-        disk = open_state(config, NODE)
+        disk, replica = open_node(config)
         found = None if disk is None else disk.found
-        replica = ReplicaCore(within_memory(config), NODE, found)
         if disk is not None:
-            take_over(config, disk, replica)
-            publish_rest(disk, replica)
             clock.reach(replica.records.latest() + 1)
     except StorageError as error:
         report(str(error))
