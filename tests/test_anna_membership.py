@@ -339,6 +339,29 @@ def test_what_a_store_that_died_has_left_on_disk_is_taken_over_by_the_next_that_
     assert bench.said == []
 
 
+def test_an_heir_without_room_is_started_again_later_each_time_and_the_ring_waits() -> None:
+    bench = Bench(Config(stores_min=2, stores_max=2, replication=1, state_dir="somewhere"))
+    bench.steward.join("s2", 1.0)
+    bench.settle()
+    bench.steward.lose("s2", 5.0)
+    ring, pauses = bench.steward.membership.ring, []
+    for _ in range(8):
+        [timer] = bench.steward.put_off("s3", 0.0)
+        assert bench.steward.handle(Timer(timer.key), timer.due) == [Spawn("s3", ("s2",))]
+        pauses.append(timer.due / 1_000)
+    assert pauses == [1, 2, 4, 8, 16, 30, 30, 30]
+    assert (bench.steward.membership.ring, len(bench.said)) == (ring, 1)
+    bench.steward.lose("s3", 6.0)
+    assert bench.said == []
+
+
+def test_who_has_asked_for_a_store_that_finds_no_room_is_told() -> None:
+    bench = Bench(Config(state_dir="somewhere"))
+    bench.tell("c1", AddStore(1))
+    [(_, failed)] = sent(bench.steward.put_off("s2", 1.0), Failed)
+    assert "the store s2 ended" in failed.failure.message
+
+
 def test_it_is_said_that_keys_are_lost_with_a_store_and_what_stores_find_damaged() -> None:
     bench = Bench(Config(stores_min=2, stores_max=2, replication=1))
     bench.steward.join("s2", 1.0)

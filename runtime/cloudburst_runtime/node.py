@@ -15,7 +15,7 @@ from cloudburst_runtime.effects import Loaded, PeerLost, Received, Timer, Unwrit
 from cloudburst_runtime.ids import GATEWAY, STORE_ROLE, Millis, PeerName, is_store
 from cloudburst_runtime.messages import AddStore, Hello, RemoveStore, Replicate, Status, Stores
 from cloudburst_runtime.scheduler.core import SchedulerCore
-from cloudburst_runtime.scheduler.events import Exited, Spawn
+from cloudburst_runtime.scheduler.events import NO_ROOM, Exited, Spawn
 from cloudburst_runtime.scheduler.policy import Uniform
 from cloudburst_runtime.scheduler.questions import Stored
 
@@ -127,7 +127,9 @@ class NodeCore:
         elif kind is Exited and event.name == GATEWAY:
             return [] if self.steward is None else self.steward.lose_afar(now)
         elif kind is Exited and is_store(event.name):
-            return [] if self.steward is None else self.steward.lose(event.name, now)
+            if self.steward is None:
+                return []
+            return (self.steward.put_off if event.reason == NO_ROOM else self.steward.lose)(event.name, now)
         return self.scheduler.handle(event, now)
 
     def _greet(self, peer: PeerName, hello: Hello, now: Millis) -> list[Any]:

@@ -7,11 +7,13 @@ import sys
 import tempfile
 import textwrap
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
 pytestmark = pytest.mark.processes
 
+ROOT = Path(__file__).parents[2]
 MOUNTED = 'mount -t tmpfs -o size=6m tmpfs "$0" && cd "$0" && exec "$@"'
 
 BEGINNING = """
@@ -258,6 +260,42 @@ def test_the_rest_of_an_atomic_call_is_published_at_a_start_though_the_disk_is_f
         cb.down()
         start()
         assert both() == ("new", "new")
+        cb.down()
+        """,
+    )
+
+
+@pytest.mark.parametrize("goes_on", [True, False])
+def test_what_a_store_has_left_is_waited_for_while_its_heir_finds_no_room(folder, goes_on):
+    run(
+        folder,
+        f"""
+        import signal, sys, warnings
+        sys.path.append({str(ROOT)!r})
+        from cloudburst_nb.errors import CallTimeout
+        from tests.processes.watching import directory_of, eventually, pid_of
+
+        client = cb.up(executors=1, state_dir="state", stores=2, replication=1)
+        cb.stores()
+        keys = [f"k{{number}}" for number in range(30)]
+        for key in keys:
+            cb.put(key, key.ljust(30_000))
+        fill_the_rest()
+        os.truncate("filler", os.path.getsize("filler") - 100_000)
+        os.kill(pid_of(directory_of(client), "s2"), signal.SIGKILL)
+        [line] = eventually(lambda: cb.status().damage)
+        assert "no room to take over what s2 has left" in line, line
+        for key in keys:
+            with contextlib.suppress(CallTimeout):
+                cb.get(key, timeout=0.02)
+        if not {goes_on}:
+            warnings.simplefilter("error")
+            cb.down()
+        os.unlink("filler")
+        if not {goes_on}:
+            cb.up(executors=1, state_dir="state")
+        assert [cb.get(key, timeout=60).strip() for key in keys] == keys
+        assert cb.status().damage == []
         cb.down()
         """,
     )

@@ -70,6 +70,15 @@ class News:
             )
             self.say([self._missed[successor]])
 
+    def cramped(self, heir: PeerName, estates: Iterable[PeerName]) -> None:
+        """An heir has found no room."""
+        if heir not in self._missed:
+            self._missed[heir] = (
+                f"the store {heir} has no room to take over what {', '.join(estates)} has left: keys that no "
+                "other store has cannot be had until the disk of the state_dir has room for a copy of that"
+            )
+            self.say([self._missed[heir]])
+
     def back(self, name: PeerName) -> None:
         """A store is back, or was given up."""
         line = self._missed.pop(name, None)

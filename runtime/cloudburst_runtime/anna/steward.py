@@ -44,7 +44,10 @@ from cloudburst_runtime.messages import (
 )
 
 REMIND_TIMER, LOAD_TIMER, SPAWN_TIMER = "stores:remind", "stores:load", "stores:spawn"
-SETTLED_TIMER = "stores:settled/"
+SETTLED_TIMER, HEIR_TIMER = "stores:settled/", "stores:heir/"
+
+HEIR_PAUSE_MAX_MS = 30_000.0
+"""How long an heir that found no room waits at most: each attempt reads a file, and fills the disk."""
 
 FACTORS_MAX = 10_000
 """Keys that may have a replication factor of their own: every store and cache knows them all."""
@@ -110,6 +113,8 @@ class Steward:
         self._beginning = Beginning(self.membership)
         self._late: list[PeerName] = []
         """Stores to start in a moment, because the one before could not."""
+        self._pauses: dict[PeerName, Millis] = {}
+        """Heirs that have found no room, and how long they waited last."""
         self._look_again = look_again
         self._returning: list[PeerName] = []
         """Stores with a disk of their own that have joined, and are not in the ring yet."""
@@ -194,6 +199,7 @@ class Steward:
     def join(self, name: PeerName, now: Millis) -> Effects:
         """A store that was started is there."""
         self._news.back(name)
+        self._pauses.pop(name, None)
         if name in self.membership.spawned and self.membership.abroad.is_known(name):
             self._returning.append(name)
         return self._lead(self.membership.join(name, now), now)
@@ -206,8 +212,21 @@ class Steward:
         """The gateway has ended, and with it all that came from the stores on other hosts."""
         return [effect for name in list(self.membership.afar) for effect in self.lose(name, now)]
 
+    def put_off(self, name: PeerName, now: Millis) -> Effects:
+        """A store has found no room to begin, and has left nothing. An heir tries again, later each time: to
+        the others it is only slow, and they go on waiting for what it alone will have."""
+        estates = self.membership.estates(name)
+        if not estates or name not in self.membership.spawned:
+            return self.lose(name, now)
+        self._news.cramped(name, estates)
+        pause = min(2 * self._pauses.get(name, 0.0) or self._config.resend_ms, HEIR_PAUSE_MAX_MS)
+        self._pauses[name] = pause
+        return [SetTimer(HEIR_TIMER + name, now + pause)]
+
     def lose(self, name: PeerName, now: Millis) -> Effects:
         """A store's process has ended. If it was not to, another is started."""
+        if self._pauses.pop(name, None):
+            self._news.back(name)
         refused = self._refuse_adding(name, "ended")
         self.membership.ask(-len(refused))
         membership = self.membership
@@ -294,6 +313,8 @@ class Steward:
         if key.startswith(SETTLED_TIMER):
             settled = Settled(int(key.removeprefix(SETTLED_TIMER)))
             return [] if self.store.reconciler.handover else self._on_settled(NODE, settled, now)
+        if key.startswith(HEIR_TIMER):
+            return self._start([key.removeprefix(HEIR_TIMER)])
         if key == LOAD_TIMER:
             return self._adapt(now)
         if key == census.TIMER:

@@ -47,11 +47,18 @@ from cloudburst_runtime.launch.children import (
 )
 from cloudburst_runtime.launch.watchdog import Watchdog
 from cloudburst_runtime.messages import Exited, Hello, Kill, Peek, Peeked, Spawn, Stop
+from cloudburst_runtime.scheduler.events import NO_ROOM
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.clock import make_clock, now_ms
 from cloudburst_runtime.shell.executor import ExecutorProcess
-from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, UNSAVED_MARK, UNSAVED_STATUS
+from cloudburst_runtime.shell.names import (
+    CONFIG_NAME,
+    LOCK_NAME,
+    NO_ROOM_STATUS,
+    UNSAVED_MARK,
+    UNSAVED_STATUS,
+)
 from cloudburst_runtime.shell.node import run_node
 from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.threads import NoThread, fork_unwarned
@@ -392,7 +399,10 @@ class Supervisor:
                 continue
             self.pids.pop(name, None)
             if name == NODE or is_store(name):
-                self.has_unsaved |= os.waitstatus_to_exitcode(status) == UNSAVED_STATUS
+                code = os.waitstatus_to_exitcode(status)
+                self.has_unsaved |= code == UNSAVED_STATUS
+                if code == NO_ROOM_STATUS:
+                    self.reasons[name] = NO_ROOM
             kill_group(pid)
             with contextlib.suppress(OSError):
                 os.unlink(os.path.join(self.directory, name))

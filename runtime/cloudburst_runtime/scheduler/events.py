@@ -8,6 +8,9 @@ from cloudburst_runtime.effects import PeerLost, Persist, Received, Record, Send
 from cloudburst_runtime.ids import PeerName, TaskId
 from cloudburst_runtime.messages import Overdue, Peek, Peeked
 
+NO_ROOM = "it found no room on the disk"
+"""Why a store has `Exited` that could not begin, and has left no file."""
+
 
 class Exited(Record, frozen=True):
     """The supervisor saw the process of executor ``name`` end, why, and what it was running, if known."""

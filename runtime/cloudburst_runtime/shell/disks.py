@@ -224,7 +224,12 @@ def _left_behind(state_dir: str) -> list[PeerName]:
     names = [name for name in sorted(os.listdir(state_dir)) if STORE.fullmatch(name)]
     for name in names:
         _check_place(state_dir, name)
-    return [name for name in names if os.path.isfile(os.path.join(state_dir, name, DATA_NAME))]
+    return [name for name in names if has_state(state_dir, name)]
+
+
+def has_state(state_dir: str, name: PeerName) -> bool:
+    """Whether there is a file of this store."""
+    return os.path.isfile(os.path.join(state_dir, name, DATA_NAME))
 
 
 def remove_state(config: Config, name: PeerName) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import gc
 import os
 import signal
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NoReturn
 
 from cloudburst_runtime.anna.journal import Journal
@@ -13,13 +13,14 @@ from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received
-from cloudburst_runtime.errors import StorageError
+from cloudburst_runtime.errors import StorageError, StorageFull
 from cloudburst_runtime.ids import NODE, STORE_ROLE, Millis, PeerName
 from cloudburst_runtime.messages import Hello, Reported, Retire
 from cloudburst_runtime.shell import heap
 from cloudburst_runtime.shell.arena import Heir
 from cloudburst_runtime.shell.disks import (
     Disk,
+    has_state,
     open_scratch,
     open_state,
     remove_state,
@@ -28,7 +29,7 @@ from cloudburst_runtime.shell.disks import (
 )
 from cloudburst_runtime.shell.holding import HOLDING, as_store
 from cloudburst_runtime.shell.loop import Loop
-from cloudburst_runtime.shell.names import UNSAVED_STATUS
+from cloudburst_runtime.shell.names import NO_ROOM_STATUS, UNSAVED_STATUS
 from cloudburst_runtime.shell.spill import for_store
 from cloudburst_runtime.shell.transport import Hub
 
@@ -56,7 +57,7 @@ class _Served:
         return self.core.handle(event, now)
 
 
-def run_store(directory: str, name: PeerName, config: Config, estates: Iterable[PeerName] = ()) -> NoReturn:
+def run_store(directory: str, name: PeerName, config: Config, estates: Sequence[PeerName] = ()) -> NoReturn:
     """Serve until the node is gone or says to leave.
 
     Parameters
@@ -76,10 +77,17 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Iterable[
     as_store()
     heir = Heir(directory, HOLDING.segments)
     HOLDING.on_release = heir.free
-    disk = open_state(config, name)
     replica = ReplicaCore(within_memory(config), name)
-    if disk is not None:
-        _inherit(config, disk, replica, estates)
+    files = [each for each in estates if has_state(config.state_dir, each)]
+    try:
+        disk = open_state(config, name)
+        if disk is not None:
+            _inherit(config, disk, replica, estates)
+    except StorageFull:  # if it joined, it would say that there are no such keys as it lacks
+        if not all(has_state(config.state_dir, each) for each in files):
+            os._exit(1)  # its own file is all that there is of one: that needs an heir
+        remove_state(config, name)
+        os._exit(NO_ROOM_STATUS)
     replica.share = for_store(directory, name, config)
     served = _Served(StoreCore(config, replica, hub.is_amid), heir, config)
     core = Journal(
@@ -105,10 +113,12 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Iterable[
 
 
 def _inherit(config: Config, disk: Disk, replica: ReplicaCore, estates: Iterable[PeerName]) -> None:
-    """Take over what can be; the rest stays where it is, for the next start to find."""
+    """Take over what can be read; the rest stays where it is, for the next start to find."""
     for name in estates:
         try:
             take_over(config, disk, replica, [name])
+        except StorageFull:
+            raise
         except StorageError as error:
             disk.found.said.append(f"what the store {name} has left cannot be taken over now: {error}")
     for line in disk.found.said:
