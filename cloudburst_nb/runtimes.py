@@ -111,8 +111,8 @@ def ensure() -> Client:
     return client
 
 
-def as_it_is() -> Client:
-    """The same without registering what waits for that, which a full disk may refuse."""
+def unsettled() -> Client:
+    """As `ensure`, but no function is registered that waits for that: a full disk may refuse it."""
     client = state.current
     return _begin() if client is None or client.closed else client
 

@@ -9,8 +9,8 @@ If the transaction cannot be written, each event's part is tried by itself. Wher
 event was to send is dropped, as if the network had lost it, and the core hears `Unwritten`: it takes the
 change back and refuses the request. Later events of the batch that have seen the change fall with it
 (`fallout`). What was answered already, since nobody waited, is *refused*: it is kept and tried again, and
-until the disk has it, every put waits, so that who writes hears of a full disk. It also waits while
-the disk has more than it is to have (`Storage.is_overdrawn`).
+until the disk has it, every put waits, so that who writes hears of a full disk. Puts also wait
+while the disk has more than it is to have (`Storage.is_overdrawn`).
 A read that lets values leave memory is answered also if there is no room for them: they stay. Nor does
 anything fail for a spare removal, which needs room too on a disk that is quite full: that is `litter`.
 
