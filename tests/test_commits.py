@@ -131,6 +131,22 @@ def test_without_room_it_is_left_to_the_next_start(config: Config) -> None:
     assert after(config) == {"a": "a", "b": "b", "large": "large"}
 
 
+def test_a_runtime_stays_who_it_is_though_it_ends_as_soon_as_it_has_taken_over(tmp_path: Path) -> None:
+    """To forget deletions is to write the record that says so."""
+    config = Config(state_dir=str(tmp_path), tombstones_max=1)
+    leave(config, a=Stored(None, 30, 1), b=Stored(None, 31, 2))
+    identities = set()
+    for _ in range(2):
+        (tmp_path / "s2").mkdir()
+        (tmp_path / "s2" / "data.mdb").touch()
+        disk, replica = open_node(config)
+        assert disk is not None
+        assert replica.keeper.papers is not None
+        identities.add(replica.keeper.papers.identity)
+        disk.storage.close()
+    assert len(identities) == 1
+
+
 def test_no_limit_refuses_it(config: Config, tmp_path: Path) -> None:
     leave(config)
     tight = Config(state_dir=str(tmp_path), disk_bytes_max=4096)

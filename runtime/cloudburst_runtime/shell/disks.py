@@ -22,6 +22,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Persist
 from cloudburst_runtime.errors import StorageError, StorageFull
 from cloudburst_runtime.ids import NODE, PeerName
+from cloudburst_runtime.messages import Papers
 from cloudburst_runtime.shell import memory
 from cloudburst_runtime.shell.names import DATA_NAME
 
@@ -148,7 +149,10 @@ def take_over(
         try:
             _write(disk, replica.keeper.logs, written(replica, changes), Leeway.ALL)
         except StorageFull as error:
-            raise StorageFull(f"what the store {name} has left cannot be taken over: {error}") from error
+            raise StorageFull(
+                f"what the store {name} has left cannot be taken over: the disk of {config.state_dir} needs "
+                f"room for a copy of it, up to {os.path.getsize(path):,} bytes; free that, or move the folder"
+            ) from error
         finally:
             left.storage.close()
         remove_state(config, name)
@@ -157,18 +161,17 @@ def take_over(
             _write(disk, replica.keeper.logs, written(replica, forget_excess(replica.records)), Leeway.ALL)
 
 
-def publish_rest(disk: Disk, replica: ReplicaCore) -> bool:
+def publish_rest(disk: Disk, replica: ReplicaCore) -> None:
     """Publish what atomic calls had committed when the runtime before ended, and forget their records.
 
-    Whether there was room for that; if not, the replica has values that the disk lacks, and is of no use.
+    Raises
+    ------
+    StorageFull
+        Then the replica has values that the disk lacks, and is of no use.
     """
     from cloudburst_runtime.anna.commits import finish
 
-    try:
-        _write(disk, replica.keeper.logs, finish(replica, functools.partial(_read, disk)), Leeway.MOST)
-    except StorageFull:
-        return False
-    return True
+    _write(disk, replica.keeper.logs, finish(replica, functools.partial(_read, disk)), Leeway.MOST)
 
 
 def open_node(config: Config) -> tuple[Disk | None, ReplicaCore]:
@@ -180,23 +183,30 @@ def open_node(config: Config) -> tuple[Disk | None, ReplicaCore]:
     StorageError
         As of `open_state` and `take_over`.
     """
-    disk, replica = _open_own(config)
-    if disk is not None:
-        take_over(config, disk, replica)
-        if not publish_rest(disk, replica):
-            said = disk.found.said
-            disk.storage.close()
-            del disk, replica  # or all would be in memory twice
-            return _open_own(config, said)
-    return disk, replica
-
-
-def _open_own(config: Config, said: list[str] | None = None) -> tuple[Disk | None, ReplicaCore]:
-    """``said``: of damage, when it was opened before."""
     disk = open_state(config, NODE)
-    if disk is not None and said is not None:
-        disk.found.said = said
-    return disk, ReplicaCore(within_memory(config), NODE, None if disk is None else disk.found)
+    if disk is None:
+        return None, ReplicaCore(within_memory(config))
+    replica = _replica_of(config, disk)
+    take_over(config, disk, replica)
+    with contextlib.suppress(StorageFull):
+        publish_rest(disk, replica)
+        return disk, replica
+    said = disk.found.said
+    disk.storage.close()
+    del disk, replica  # or all would be in memory twice
+    again = open_state(config, NODE)
+    assert again is not None
+    again.found.said = said
+    return again, _replica_of(config, again)
+
+
+def _replica_of(config: Config, disk: Disk) -> ReplicaCore:
+    """The node's. Whatever it writes says who this runtime is, since it first used its ``state_dir``."""
+    replica = ReplicaCore(within_memory(config), NODE, disk.found)
+    known = None if disk.found.here is None else disk.found.here.papers
+    identity = os.urandom(16).hex() if known is None else known.identity
+    replica.keeper.papers = Papers(identity, identity, os.urandom(16).hex())
+    return replica
 
 
 def _write(disk: Disk, logs: Logs, units: Iterable[list[Persist]], leeway: Leeway = Leeway.NONE) -> None:

@@ -22,7 +22,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, TakeLeft, Withdraw
 from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.ids import NODE, SUPERVISOR, Millis, is_client
-from cloudburst_runtime.messages import Hello, Papers, Pin
+from cloudburst_runtime.messages import Hello, Pin
 from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.scheduler.events import Exited, Kill, Spawn, Stop
 from cloudburst_runtime.shell import arena_file, heap
@@ -39,7 +39,6 @@ from cloudburst_runtime.shell.spill import for_store
 from cloudburst_runtime.shell.transport import Hub
 
 if TYPE_CHECKING:
-    from cloudburst_runtime.anna.recovery import Recovered
     from cloudburst_runtime.anna.store import StoreCore
 
 
@@ -130,8 +129,6 @@ def run_node(
     report("")
     for line in [] if found is None else found.said:
         os.write(2, f"{line}\n".encode())
-    if disk is not None:
-        replica.keeper.papers = _papers(disk.found)
     replica.share = for_store(directory, NODE, config)
     node = NodeCore(config, replica, random.Random().random, found, partial(_own_store, hub))
     node.scheduler.pool.is_calling = board.names
@@ -204,10 +201,3 @@ def _marks(directory: str) -> Marks | None:
         return marks_in(directory, made=True)
     except OSError:
         return None
-
-
-def _papers(found: Recovered) -> Papers:
-    """Who this runtime is, since it first used its ``state_dir``, and that it begins now."""
-    known = None if found.here is None else found.here.papers
-    identity = os.urandom(16).hex() if known is None else known.identity
-    return Papers(identity, identity, os.urandom(16).hex())
