@@ -359,7 +359,7 @@ def test_who_has_asked_for_a_store_that_finds_no_room_is_told() -> None:
     bench = Bench(Config(state_dir="somewhere"))
     bench.tell("c1", AddStore(1))
     [(_, failed)] = sent(bench.steward.put_off("s2", 1.0), Failed)
-    assert "the store s2 ended" in failed.failure.message
+    assert "the store s2 ended, for want of room on the disk," in failed.failure.message
 
 
 def test_it_is_said_that_keys_are_lost_with_a_store_and_what_stores_find_damaged() -> None:

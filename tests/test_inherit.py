@@ -193,6 +193,27 @@ def test_without_room_on_the_disk_all_stays_where_it_is(tmp_path: Path) -> None:
     assert len(begin(config).records.live) == 30
 
 
+def test_so_it_does_where_a_write_is_cut_short_though_the_disk_has_room(tmp_path: Path) -> None:
+    """As at a quota; LMDB calls that an input/output error."""
+    config = Config(state_dir=str(tmp_path))
+    fill(config, "s2")
+    with no_room_for_bytes(beyond=300_001), pytest.raises(StorageFull, match="needs room for a copy"):
+        begin(config)
+    assert len(begin(config).records.live) == 15
+
+
+def test_a_rescue_without_room_says_so_and_leaves_the_damaged_file_alone(tmp_path: Path) -> None:
+    config = Config(state_dir=str(tmp_path))
+    fill(config, "s2")
+    path = tmp_path / "s2" / DATA_NAME
+    damaged = bytes(8192) + path.read_bytes()[8192:]
+    path.write_bytes(damaged)
+    with no_room_for_bytes(beyond=300_001), pytest.raises(StorageFull, match="is damaged"):
+        begin(config)
+    assert [each.read_bytes() for each in path.parent.iterdir()] == [damaged]
+    assert len(begin(config).records.live) == 15
+
+
 def test_of_too_many_deletions_the_oldest_are_forgotten_whichever_store_had_them(tmp_path: Path) -> None:
     config = Config(state_dir=str(tmp_path), tombstones_max=3)
     leave(config, NODE, {"old": Stored(None, 5, 1), "just now": Stored(None, 90, 2)})

@@ -74,8 +74,9 @@ class News:
         """An heir has found no room."""
         if heir not in self._missed:
             self._missed[heir] = (
-                f"the store {heir} has no room to take over what {', '.join(estates)} has left: keys that no "
-                "other store has cannot be had until the disk of the state_dir has room for a copy of that"
+                f"the store {heir} has no room to take over what {' or '.join(estates)} has left: until the "
+                "disk of the state_dir has room for a copy of that, there is one store less, and whatever "
+                "needs a key that no other store has waits"
             )
             self.say([self._missed[heir]])
 

@@ -217,17 +217,17 @@ class Steward:
         the others it is only slow, and they go on waiting for what it alone will have."""
         estates = self.membership.estates(name)
         if not estates or name not in self.membership.spawned:
-            return self.lose(name, now)
+            return self.lose(name, now, "ended, for want of room on the disk,")
         self._news.cramped(name, estates)
         pause = min(2 * self._pauses.get(name, 0.0) or self._config.resend_ms, HEIR_PAUSE_MAX_MS)
         self._pauses[name] = pause
         return [SetTimer(HEIR_TIMER + name, now + pause)]
 
-    def lose(self, name: PeerName, now: Millis) -> Effects:
+    def lose(self, name: PeerName, now: Millis, how: str = "ended") -> Effects:
         """A store's process has ended. If it was not to, another is started."""
         if self._pauses.pop(name, None):
             self._news.back(name)
-        refused = self._refuse_adding(name, "ended")
+        refused = self._refuse_adding(name, how)
         self.membership.ask(-len(refused))
         membership = self.membership
         before, failed = list(membership.spawned), name in membership.spawned

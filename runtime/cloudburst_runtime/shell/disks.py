@@ -148,10 +148,11 @@ def take_over(
         changes = inherit(replica.records, read_own, left.found, read_left)
         try:
             _write(disk, replica.keeper.logs, written(replica, changes), Leeway.ALL)
-        except StorageFull as error:
+        except StorageError as error:  # at a quota, LMDB speaks of an input/output error
             raise StorageFull(
                 f"what the store {name} has left cannot be taken over: the disk of {config.state_dir} needs "
-                f"room for a copy of it, up to {os.path.getsize(path):,} bytes; free that, or move the folder"
+                f"room for a copy of it, up to {os.path.getsize(path):,} bytes; free that, or move the "
+                f"folder ({error.__cause__})"
             ) from error
         finally:
             left.storage.close()
@@ -188,11 +189,13 @@ def open_node(config: Config) -> tuple[Disk | None, ReplicaCore]:
         return None, ReplicaCore(within_memory(config))
     replica = _replica_of(config, disk)
     take_over(config, disk, replica)
-    with contextlib.suppress(StorageFull):
+    try:
         publish_rest(disk, replica)
+    except StorageFull:
+        said = disk.found.said
+        disk.storage.close()
+    else:
         return disk, replica
-    said = disk.found.said
-    disk.storage.close()
     del disk, replica  # or all would be in memory twice
     again = open_state(config, NODE)
     assert again is not None

@@ -238,21 +238,27 @@ class LmdbStorage:
             memoryview(memory) as view,
         ):
             found = pages.read(view)
-            if found.faults:
-                self._rescue(found)
-            for record in found.records:
-                record.value.release()
+            try:
+                if found.faults:
+                    self._rescue(found)
+            finally:
+                for record in found.records:
+                    record.value.release()
 
     def _rescue(self, found: pages.Found) -> None:
         new, aside = self._beside(NEW_NAME), self._aside()
-        env = self._open(new)
         rescued = [each for each in found.records if each.reached or self._is_whole(each.key, each.value)]
         try:
-            for start in range(0, len(rescued), COPY_RECORDS_MAX):
-                self._copy(env, rescued[start : start + COPY_RECORDS_MAX])
-            env.sync(True)
-        finally:
-            env.close()
+            with self._open(new) as env:
+                for start in range(0, len(rescued), COPY_RECORDS_MAX):
+                    self._copy(env, rescued[start : start + COPY_RECORDS_MAX])
+                env.sync(True)
+        except lmdb.Error as error:
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(new)
+            raise StorageFull(
+                f"{self._path} is damaged, and its disk needs room for a copy of what is intact ({error})"
+            ) from error
         os.rename(self._path, aside)
         os.rename(new, self._path)
         self.faults = [
