@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 from pathlib import Path
 
 import lmdb
@@ -19,7 +21,7 @@ from cloudburst_runtime.lattices import LWW, Max, SetLattice
 from cloudburst_runtime.messages import Met
 from cloudburst_runtime.shell import disks
 from cloudburst_runtime.shell.disks import open_state, take_over
-from cloudburst_runtime.shell.names import DATA_NAME
+from cloudburst_runtime.shell.names import DATA_NAME, NO_ROOM_STATUS
 from cloudburst_runtime.shell.storage import LmdbStorage
 from cloudburst_runtime.values import encode
 from tests.full_disks import no_room_for_bytes
@@ -200,6 +202,31 @@ def test_so_it_does_where_a_write_is_cut_short_though_the_disk_has_room(tmp_path
     with no_room_for_bytes(beyond=300_001), pytest.raises(StorageFull, match="needs room for a copy"):
         begin(config)
     assert len(begin(config).records.live) == 15
+
+
+HEIR = """
+import resource, sys
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.shell.store import run_store
+resource.setrlimit(resource.RLIMIT_FSIZE, (300_001, 300_001))
+run_store(sys.argv[1], "s4", Config(state_dir=sys.argv[1]), sys.argv[2:])
+"""
+
+
+@pytest.mark.parametrize(
+    ("estates", "status", "left"),
+    [(["s3", "s2"], NO_ROOM_STATUS, ["s2", "s3"]), (["s2", "s3"], 1, ["s3", "s4"])],
+)
+def test_an_heir_without_room_removes_its_file_unless_that_has_taken_the_place_of_another(
+    tmp_path: Path, estates: list[str], status: int, left: list[str]
+) -> None:
+    config = Config(state_dir=str(tmp_path))
+    leave(config, "s2", {"small": Stored(Max(1), 0, 1)})
+    fill(config, "s3")
+    ended = subprocess.run([sys.executable, "-c", HEIR, tmp_path, *estates], capture_output=True, timeout=60)
+    assert (ended.returncode, ended.stderr) == (status, b"")
+    assert sorted(path.parent.name for path in tmp_path.glob(f"*/{DATA_NAME}")) == left
+    assert len(begin(config).records.live) == 16
 
 
 def test_a_rescue_without_room_says_so_and_leaves_the_damaged_file_alone(tmp_path: Path) -> None:
