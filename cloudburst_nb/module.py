@@ -16,10 +16,15 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
-def _bound(method: Callable[Concatenate[Client, P], T], registers: bool = True) -> Callable[P, T]:
+def _bound(method: Callable[Concatenate[Client, P], T]) -> Callable[P, T]:
+    """It has one parameter: with more, mypy keeps only the first overload of a method."""
+    return _bound_to(runtimes.ensure, method)
+
+
+def _bound_to(client: Callable[[], Client], method: Callable[Concatenate[Client, P], T]) -> Callable[P, T]:
     @functools.wraps(method)
     def call(*args: P.args, **kwargs: P.kwargs) -> T:
-        return method(runtimes.ensure() if registers else runtimes.unsettled(), *args, **kwargs)
+        return method(client(), *args, **kwargs)
 
     call.__wrapped__ = MethodType(method, Client)  # its signature has no self
     return refusing(call)
@@ -65,7 +70,7 @@ browse = _bound(Client.browse)
 cancel = _bound(Client.cancel)
 dag = _bound(Client.dag)
 dags = _bound(Client.dags)
-delete = _bound(Client.delete, registers=False)
+delete = _bound_to(runtimes.unsettled, Client.delete)
 delete_dag = _bound(Client.delete_dag)
 functions = _bound(Client.functions)
 gather = _bound(Client.gather)
@@ -73,7 +78,7 @@ get = _bound(Client.get)
 get_dag = _bound(Client.get_dag)
 get_function = _bound(Client.get_function)
 history = _bound(Client.history)
-keys = _bound(Client.keys, registers=False)
+keys = _bound_to(runtimes.unsettled, Client.keys)
 progress = _bound(Client.progress)
 put = _bound(Client.put)
 remove_store = _bound(Client.remove_store)
