@@ -20,8 +20,10 @@ from cloudburst_runtime.lattices import LWW, Atomic, MapLattice, Max
 from cloudburst_runtime.lattices.atomic import RECORDS_PREFIX
 from cloudburst_runtime.messages import Entry
 from cloudburst_runtime.shell.disks import Disk, open_node, open_state, publish_rest
+from cloudburst_runtime.shell.names import DATA_NAME
 from cloudburst_runtime.shell.storage import LmdbStorage
 from cloudburst_runtime.values import decode, encode
+from tests.full_disks import no_room_for_bytes
 
 KEYS = ("a", "b", "large")
 RECORD = RECORDS_PREFIX + "c1.7"
@@ -127,6 +129,16 @@ def test_without_room_it_is_left_to_the_next_start(config: Config) -> None:
         disk, replica = open_node(config)
     assert disk is not None
     assert list(replica.records.live) == [RECORD], "nothing is in memory that the disk lacks"
+    disk.storage.close()
+    assert after(config) == {"a": "a", "b": "b", "large": "large"}
+
+
+def test_so_it_is_where_the_file_may_not_become_longer(config: Config, tmp_path: Path) -> None:
+    leave(config)
+    with no_room_for_bytes(beyond=(tmp_path / NODE / DATA_NAME).stat().st_size + 50_001):
+        disk, replica = open_node(config)
+    assert disk is not None
+    assert list(replica.records.live) == [RECORD]
     disk.storage.close()
     assert after(config) == {"a": "a", "b": "b", "large": "large"}
 

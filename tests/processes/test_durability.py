@@ -505,6 +505,13 @@ def test_a_file_far_over_its_limit_takes_no_further_record_though_a_page_has_roo
         storage.write({b"new": b"1"})
 
 
+def test_a_write_that_the_limit_on_a_files_length_cuts_short_has_found_no_room(tmp_path: Path) -> None:
+    with contextlib.closing(LmdbStorage(str(tmp_path))) as storage:
+        with no_room_for_bytes(beyond=50_001), pytest.raises(StorageFull):
+            storage.write({b"k": bytes(100_000)})
+        storage.write({b"k": bytes(100_000)})
+
+
 def test_keys_that_are_deleted_before_they_are_written_do_not_evade_the_limit(tmp_path: Path) -> None:
     cb.up(executors=1, state_dir=tmp_path, durability="memory", disk_limit=100_000)
     luck = random.Random(0)

@@ -148,7 +148,7 @@ def take_over(
         changes = inherit(replica.records, read_own, left.found, read_left)
         try:
             _write(disk, replica.keeper.logs, written(replica, changes), Leeway.ALL)
-        except StorageError as error:  # at a quota, LMDB speaks of an input/output error
+        except StorageError as error:  # no heir is to join then; and a quota may pass for an I/O error
             raise StorageFull(
                 f"what the store {name} has left cannot be taken over: the disk of {config.state_dir} needs "
                 f"room for a copy of it, up to {os.path.getsize(path):,} bytes; free that, or move the "

@@ -21,6 +21,7 @@ import fcntl
 import io
 import mmap
 import os
+import resource
 from collections.abc import Callable, Iterator
 
 import lmdb
@@ -211,12 +212,17 @@ class LmdbStorage:
         return stat["psize"] * count, stat["entries"]
 
     def _is_full(self, error: lmdb.Error, changes: Packed) -> bool:
-        """Whether the disk is: LMDB calls a write that was cut short an input/output error."""
+        """Whether the disk is, or the file: LMDB calls a write that was cut short an input/output error."""
         if _says_full(error):
+            return True
+        if os.strerror(errno.EIO) not in str(error):
+            return False
+        length_max, _ = resource.getrlimit(resource.RLIMIT_FSIZE)
+        if length_max != resource.RLIM_INFINITY and os.path.getsize(self._path) >= length_max:
             return True
         wanted = sum(len(data) + PAGE_BYTES for data in changes.values() if data is not None)
         room = os.statvfs(os.path.dirname(self._path))
-        return os.strerror(errno.EIO) in str(error) and room.f_bavail * room.f_frsize < wanted + SLACK_BYTES
+        return room.f_bavail * room.f_frsize < wanted + SLACK_BYTES
 
     def _full(self, why: str) -> StorageFull:
         return StorageFull(f"there is no room for this in {self._path}: {why}; delete keys, or give it more")
