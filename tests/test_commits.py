@@ -159,7 +159,7 @@ def test_a_runtime_stays_who_it_is_though_it_ends_as_soon_as_it_has_taken_over(t
     assert len(identities) == 1
 
 
-def test_no_limit_refuses_it(config: Config, tmp_path: Path) -> None:
+def test_no_limit_refuses_what_was_committed(config: Config, tmp_path: Path) -> None:
     leave(config)
     tight = Config(state_dir=str(tmp_path), disk_bytes_max=4096)
     assert after(tight) == after(config) == {"a": "a", "b": "b", "large": "large"}

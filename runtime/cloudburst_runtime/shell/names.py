@@ -15,10 +15,10 @@ DATA_NAME = "data.mdb"
 UNSAVED_STATUS = 3
 """What a store exits with that could not write all to the ``state_dir``; and its supervisor, also if it had
 to kill one."""
-NO_ROOM_STATUS = 4
-"""What a store exits with that found no room to begin, and leaves no file."""
 UNSAVED_MARK = " unsaved"
 """What that then adds to its lock's file, which is removed by then: for those who are not its parent."""
+NO_ROOM_STATUS = 4
+"""What a store exits with that found no room to begin, and leaves no file."""
 
 SCHEME = "unix:"
 """Before the directory: the address of a runtime on this host."""
