@@ -115,6 +115,8 @@ def test_whatever_happens_it_ends_settled_with_the_stores_that_there_are(
             assert all(heir in members.spawned or heir in ring.live for heir in ring.heirs.values())
         assert ring.epoch >= epoch
         assert set(ring.current.names) <= set(ring.live)
+        seats = [ring.current.seats.get(name, name) for name in ring.current.names]
+        assert len(set(seats)) == len(seats)
         assert set(ring.afar) == set(ring.live) & set(members.afar)
         assert not dead & set(ring.live)
         epoch = ring.epoch
@@ -334,9 +336,34 @@ def test_what_a_store_that_died_has_left_on_disk_is_taken_over_by_the_next_that_
     assert spawns == [Spawn("s4", ("s2", "s3"))]
     effects = bench.steward.join("s4", timer.due)
     [(peer, ring)] = sent(effects, Ring)
-    assert (peer, ring.current.names, ring.live) == ("s4", ["node"], ["node", "s4"])
-    assert {e.peer for e in effects if type(e) is Send and isinstance(e.message, Compare)} == {"s4"}
+    assert (peer, ring.current.names, ring.live) == ("s4", ["node", "s4"], ["node", "s4"])
+    assert ring.current.seats == {"s4": "s2"}
+    assert sent(effects, Compare) == []  # the keys stay with the heir, which asks the node
+    assert ring.former
+    assert bench.steward.membership.ring == ring
+    asked = Owners(ring).to_compare("s4")
+    assert asked == {arc: ["node"] for arc in range(PARTITIONS) if Owners(ring).keep(arc) == ("s4",)}
     assert bench.said == []
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+@pytest.mark.parametrize("replication", [1, 2])
+def test_an_heir_keeps_what_the_dead_store_kept_and_no_other_key_moves(
+    replication: int, is_late: bool
+) -> None:
+    members = Membership(Config(replication=replication, state_dir="somewhere"))
+    for _ in range(2):
+        members.join(members.spawn(), 0.0)
+        settle_once(members)
+    before = [Owners(members.ring).keep(arc) for arc in range(PARTITIONS)]
+    for dead, heir in [("s2", "s4"), ("s4", "s5")]:
+        members.lose(dead, 0.0)
+        if is_late:
+            settle_once(members)
+        members.join(heir, 0.0)
+        expected = [tuple(heir if name == "s2" else name for name in owners) for owners in before]
+        assert list(map(Owners(members.ring).keep, range(PARTITIONS))) == expected
+        settle_once(members)
 
 
 def test_an_heir_without_room_is_started_again_later_each_time_and_the_ring_waits() -> None:

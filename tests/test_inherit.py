@@ -18,9 +18,9 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.errors import StorageError, StorageFull
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.lattices import LWW, Max, SetLattice
-from cloudburst_runtime.messages import Met
+from cloudburst_runtime.messages import Entry, Met
 from cloudburst_runtime.shell import disks
-from cloudburst_runtime.shell.disks import open_state, take_over
+from cloudburst_runtime.shell.disks import open_adopted, open_state, take_over
 from cloudburst_runtime.shell.names import DATA_NAME, NO_ROOM_STATUS
 from cloudburst_runtime.shell.storage import LmdbStorage
 from cloudburst_runtime.values import encode
@@ -227,6 +227,59 @@ def test_an_heir_without_room_removes_its_file_unless_that_has_taken_the_place_o
     assert (ended.returncode, ended.stderr) == (status, b"")
     assert sorted(path.parent.name for path in tmp_path.glob(f"*/{DATA_NAME}")) == left
     assert len(begin(config).records.live) == 16
+
+
+def test_an_heir_adopts_a_file_without_room_and_counts_its_changes_as_its_own(tmp_path: Path) -> None:
+    config = Config(state_dir=str(tmp_path))
+    large = fill(config, "s2")
+    told = Stored(Max(2), 0, 20, {"s2": 0, "s3": 7}, stamp=9, deps={"node": 3})
+    leave(config, "s2", {"k": Stored(Max(1), 0, BESIDE + 19, {"s2": 0, "s3": 6}, stamp=8)})
+    leave(config, "s2", {"k": told})
+    for dead, heir in [("s2", "s4"), ("s4", "s5")]:
+        with no_room_for_bytes():
+            disk = open_adopted(config, heir, dead)
+        assert disk is not None
+        replica = ReplicaCore(config, heir, disk.found)
+        records = replica.records
+        assert [path.name for path in tmp_path.iterdir()] == [heir]
+        assert sorted(records.live) == sorted([*large, "k"])
+        assert records.entry(records.live["k"]) == Entry(0, Max(2), {heir: 20}, {"node": 3, "s3": 7})
+        assert [records.version(each) for each in records.versions("k")] == [{heir: 20}, {}]
+        assert records.version(records.live["s2/1"]) == {heir: 1}
+        disk.storage.write({each.place: pack(each.place, each.record) for each in replica.keeper.begin()})
+        disk.storage.close()
+
+
+@pytest.mark.parametrize("why", ["beside", "linked", "empty", "strange", "taken"])
+def test_what_an_heir_cannot_adopt_stays_where_it_is(tmp_path: Path, why: str) -> None:
+    config, left = Config(state_dir=str(tmp_path)), tmp_path / "s2"
+    fill(config, "s2")
+    if why == "beside":
+        (left / "notes").touch()
+    elif why == "linked":
+        left.symlink_to(left.rename(tmp_path / "elsewhere"))
+    elif why == "taken":
+        (tmp_path / "s4" / "notes").mkdir(parents=True)
+    else:
+        (left / DATA_NAME).write_bytes(b"")
+    if why == "strange":
+        with (
+            lmdb.open(str(left / DATA_NAME), subdir=False, lock=False) as db,
+            db.begin(write=True) as writing,
+        ):
+            writing.put(b"k", b"of something else")
+    before = sorted(tmp_path.rglob("*"))
+    assert open_adopted(config, "s4", "s2") is None
+    assert sorted(tmp_path.rglob("*")) == before
+
+
+def test_an_heir_without_room_to_rescue_a_file_leaves_it_where_it_was(tmp_path: Path) -> None:
+    fill(Config(state_dir=str(tmp_path)), "s2")
+    path = tmp_path / "s2" / DATA_NAME
+    path.write_bytes(damaged := bytes(8192) + path.read_bytes()[8192:])
+    ended = subprocess.run([sys.executable, "-c", HEIR, tmp_path, "s2"], capture_output=True, timeout=60)
+    assert (ended.returncode, ended.stderr) == (NO_ROOM_STATUS, b"")
+    assert (sorted(tmp_path.rglob("*")), path.read_bytes()) == ([path.parent, path], damaged)
 
 
 def test_a_rescue_without_room_says_so_and_leaves_the_damaged_file_alone(tmp_path: Path) -> None:

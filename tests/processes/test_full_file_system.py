@@ -280,6 +280,7 @@ def test_what_a_store_has_left_is_waited_for_while_its_heir_finds_no_room(folder
         keys = [f"k{{number}}" for number in range(30)]
         for key in keys:
             cb.put(key, key.ljust(30_000))
+        open("state/s2/notes", "w").close()  # so the directory stays, and its file has to be copied
         fill_the_rest()
         os.truncate("filler", os.path.getsize("filler") - 100_000)
         os.kill(pid_of(directory_of(client), "s2"), signal.SIGKILL)
@@ -295,6 +296,37 @@ def test_what_a_store_has_left_is_waited_for_while_its_heir_finds_no_room(folder
         if not {goes_on}:
             cb.up(executors=1, state_dir="state")
         assert [cb.get(key, timeout=60).strip() for key in keys] == keys
+        assert cb.status().damage == []
+        cb.down()
+        """,
+    )
+
+
+@pytest.mark.parametrize("stores", [2, 3])
+def test_heir_after_heir_has_all_keys_though_the_disk_is_full(folder, stores):
+    """With more copies than one, the other stores begin to make up for the dead one's, which takes room."""
+    run(
+        folder,
+        f"""
+        import signal, sys
+        sys.path.append({str(ROOT)!r})
+        from tests.processes.watching import directory_of, eventually, pid_of
+
+        def counts():
+            return {{store.name: store.keys for store in cb.stores()}}
+
+        client = cb.up(executors=1, state_dir="state", stores={stores}, replication=1)
+        cb.stores()
+        keys = [f"k{{number}}" for number in range(30)]
+        for key in keys:
+            cb.put(key, key.ljust(10_000))
+        fill_the_rest()
+        shares, dead = counts(), "s2"
+        for heir in ("s{stores + 1}", "s{stores + 2}"):
+            os.kill(pid_of(directory_of(client), dead), signal.SIGKILL)
+            shares[heir], dead = shares.pop(dead), heir
+            assert [cb.get(key, timeout=60).strip() for key in keys] == keys
+            eventually(lambda: counts() == shares)
         assert cb.status().damage == []
         cb.down()
         """,

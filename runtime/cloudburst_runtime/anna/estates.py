@@ -98,7 +98,7 @@ def shares(ring: Ring, identities: Mapping[PeerName, str]) -> dict[str, Estate]:
     for members in (ring.current, *ring.former):
         if not any(name in identities for name in members.names):
             continue
-        circle = Circle(members.names, ring.replication, members.factors)
+        circle = Circle.of(members, ring.replication)
         parts: list[tuple[Part, tuple[PeerName, ...]]] = [
             *((arc, circle.owners_of(arc)) for arc in range(PARTITIONS)),
             *((key, circle.owners(key)) for key in circle.factors),

@@ -3,7 +3,7 @@
 Law: pure, but for ``read``. A runtime begins with one store, the node's, which takes over what all have
 left; the others get their share from it. It begins with names anew, so the numbers under which other stores
 had counted mean nothing any more. When a store dies and the runtime goes on, the one that is started in its
-place takes over.
+place takes over; as a rule it *adopts* the file, and copies nothing.
 
 A key comes with its history. If whoever takes over had something of it, what is current of both is merged,
 and so are the versions before. Deletions come in the order of their keys, so none is forgotten until all
@@ -14,6 +14,7 @@ Nor until all stores are: the next one may have died before a key was deleted, a
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from functools import partial
 
 import msgspec
 
@@ -24,7 +25,7 @@ from cloudburst_runtime.anna.recovery import Recovered
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.stored import Change, Cold, Stored
 from cloudburst_runtime.effects import Persist
-from cloudburst_runtime.ids import NODE, Micros
+from cloudburst_runtime.ids import NODE, Micros, PeerName
 from cloudburst_runtime.lattices import below, lub
 from cloudburst_runtime.vectors import joined
 
@@ -43,6 +44,27 @@ def _alone(version: Stored) -> Stored:
         return version
     others = {NODE: 0} if version.seq >= BESIDE else None  # such a number is of no store's changes
     return msgspec.structs.replace(version, others=others, deps=None)
+
+
+def adopt(found: Recovered, name: PeerName) -> None:
+    """What a store that has died had on its disk counts as changes of its heir ``name``, as if inherited.
+
+    Under the former name it might be hidden: others take that store's changes to be all known, once they have
+    compared what they have, and the disk may have some that it had not told yet.
+    """
+    if found.here is not None:
+        found.here = msgspec.structs.replace(found.here, name=name)
+    if found.versions.mentions_others:
+        found.versions.change(partial(_counted_by, name))
+
+
+def _counted_by(name: PeerName, version: Stored) -> Stored:
+    if not version.others:
+        return version
+    seen = joined(version.deps or {}, version.others)
+    seen = {store: number for store, number in seen.items() if number and store != name}
+    others = {name: 0} if version.seq >= BESIDE else None
+    return msgspec.structs.replace(version, others=others, deps=seen or None)
 
 
 def whole(key: str, record: Stored, read: Read) -> Stored:

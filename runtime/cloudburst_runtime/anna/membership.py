@@ -2,13 +2,14 @@
 
 Law: one change of hands at a time. A store that has died is left out at once, for it will not come back;
 stores join, leave and keep hot keys only when the last ring is settled: when each store has said that it
-has all that is its own to keep. A name is never given twice. A store on another host that has a disk of its
-own may come back, under another name; that is not waited for, except by who asks for what it alone has.
+has all that is its own to keep. But an heir joins at once, and in the dead one's seat: so its keys need
+not go to others and back. A name is never given twice. A store on another host that has a disk of its own
+may come back, under another name; that is not waited for, except by who asks for what it alone has.
 
 ::
 
     settled ──join, leave, raise──► handing over ──every store: Settled──► settled
-       └───────────a store died──────────►┘└──a store died──►┘
+       └───────────a store died──────────►┘└──a store died, an heir joins──►┘
 """
 
 from __future__ import annotations
@@ -87,6 +88,7 @@ class Membership:
         self.abroad = Estates(estates)
         for identity in self.abroad.nameless:
             self.abroad.wait_for(identity, self._name())
+        self._seats: dict[PeerName, PeerName] = {}  # of heirs
         self._fresh: dict[PeerName, None] = {}  # stores on other hosts that have never been here
         self._departing: dict[PeerName, None] = {}  # those that are to leave, and come first
         self._asked = 0  # how many more users have asked for than there were to be
@@ -162,8 +164,8 @@ class Membership:
         self._wanted[name] = None
         self._joined[name] = now
         if self.ring.former and name in self.heirs.values():  # nothing is settled before it has been asked
-            live = [*self.ring.live, name]
-            return self._publish(self._next(self.ring.current, self.ring.former, live), live, now)
+            current = self.ring.current
+            return self._announce([*current.names, name], current.factors, [*self.ring.live, name], now)
         return self._advance(now)
 
     def leave(self, name: PeerName, now: Millis) -> list[Send]:
@@ -196,7 +198,7 @@ class Membership:
             self._bequeath(name)
         live = [other for other in self.ring.live if other != name]
         names = [other for other in self.ring.current.names if other != name]
-        return self._announce(Members(names, self.ring.current.factors), live, now)
+        return self._announce(names, self.ring.current.factors, live, now)
 
     def give_up(self, name: PeerName, now: Millis) -> list[Send]:
         """A store that is away is waited for no longer."""
@@ -213,6 +215,7 @@ class Membership:
         heir = self.spawn()
         self.heirs = {dead: heir if other == name else other for dead, other in self.heirs.items()}
         self.heirs[name] = heir
+        self._seats[heir] = self._seats.pop(name, name)
 
     def estates(self, heir: PeerName) -> tuple[PeerName, ...]:
         """Whose files this store is to take over."""
@@ -263,7 +266,7 @@ class Membership:
         if names == self.ring.current.names and factors == self.ring.current.factors:
             return []
         live = list(dict.fromkeys([*self.ring.live, *names]))
-        return self._announce(Members(names, factors), live, now)
+        return self._announce(names, factors, live, now)
 
     def _factors(self) -> dict[str, int]:
         """The keys that have a factor of their own: what users chose, or more of a key that is hot."""
@@ -273,7 +276,10 @@ class Membership:
             factors[key] = max(factor, factors.get(key, usual))
         return {key: factor for key, factor in factors.items() if factor != usual}
 
-    def _announce(self, current: Members, live: list[PeerName], now: Millis) -> list[Send]:
+    def _announce(
+        self, names: list[PeerName], factors: dict[str, int], live: list[PeerName], now: Millis
+    ) -> list[Send]:
+        current = Members(names, factors, {name: self._seats[name] for name in names if name in self._seats})
         former = [*self.ring.former, self.ring.current]
         return self._publish(self._next(current, former, live), live, now)
 
@@ -297,6 +303,7 @@ class Membership:
         free = [name for name in self.leaving if name not in self.ring.live]
         for name in free:
             del self.leaving[name]
+            self._seats.pop(name, None)
             if self.abroad.is_known(name):
                 self.abroad.forget(name)
             self.dismissed[name] = now + self._config.resend_ms

@@ -40,10 +40,10 @@ class Owners:
         self.ring = ring
         self.epoch = ring.epoch
         self.is_settled = not ring.former
-        self._current = Circle(ring.current.names, ring.replication, ring.current.factors)
+        self._current = Circle.of(ring.current, ring.replication)
         self.of = self._current.owners
         """Who keeps a key; asked five times for each put, so without a call in between."""
-        self._former = [Circle(each.names, ring.replication, each.factors) for each in ring.former]
+        self._former = [Circle.of(each, ring.replication) for each in ring.former]
         self._live = dict.fromkeys(ring.live)
         held = {name: Held(estate) for name, estate in ring.estates.items()}
         self._away = {name: each for name, each in held.items() if name not in self._live}

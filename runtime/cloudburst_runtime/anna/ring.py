@@ -9,7 +9,7 @@ members in the order in which their points are met are the arc's *order*, and as
 the replication factor says are its *owners* (Karger et al., "Consistent Hashing and Random Trees", STOC
 1997; arcs of fixed size as in DeCandia et al., "Dynamo", SOSP 2007, section 6.2). So a member that joins
 or leaves changes no order but by its own place in it, and an arc can be compared, handed over and repaired
-as a whole.
+as a whole. A member's points follow from its *seat*: that is its name, unless it has taken another's place.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from typing import TypeAlias
 from zlib import crc32
 
 from cloudburst_runtime.ids import PeerName
+from cloudburst_runtime.messages import Members
 
 PARTITIONS = 1024
 """Arcs of the circle; a power of two."""
@@ -31,6 +32,9 @@ VIRTUAL_NODES = 128
 
 Part: TypeAlias = int | str
 """What is compared and handed over as a whole: an arc of the circle, or a key with a factor of its own."""
+
+_Seated: TypeAlias = tuple[tuple[PeerName, PeerName], ...]
+"""Members, each with its seat."""
 
 _ARC = 2**64 // PARTITIONS
 
@@ -57,6 +61,8 @@ class Circle:
         How many owners a key has, if there are so many members.
     factors
         Of the keys that have another number of them.
+    seats
+        Of the members that have another's points, whose.
 
     Examples
     --------
@@ -65,16 +71,27 @@ class Circle:
     ('s3', 's2')
     >>> Circle(["node", "s2", "s3"], 2, factors={"k": 3}).owners("k")
     ('s3', 's2', 'node')
+    >>> Circle(["node", "s2", "s7"], 2, seats={"s7": "s3"}).owners("k")
+    ('s7', 's2')
     """
 
     def __init__(
-        self, members: Sequence[PeerName], replication: int, factors: Mapping[str, int] | None = None
+        self,
+        members: Sequence[PeerName],
+        replication: int,
+        factors: Mapping[str, int] | None = None,
+        seats: Mapping[PeerName, PeerName] | None = None,
     ) -> None:
         self.replication = replication
         self.factors = dict(factors or {})
-        names = tuple(sorted(members))
-        self._table = _table(names)
-        self._owners = _owners(names, replication)
+        seated = tuple((name, (seats or {}).get(name, name)) for name in sorted(members))
+        self._table = _table(seated)
+        self._owners = _owners(seated, replication)
+
+    @classmethod
+    def of(cls, members: Members, replication: int) -> Circle:
+        """The circle of one of a ring's memberships."""
+        return cls(members.names, replication, members.factors, members.seats)
 
     def order(self, partition: int) -> tuple[PeerName, ...]:
         """All members, as they are met from the start of this arc."""
@@ -96,9 +113,11 @@ class Circle:
 
 
 @lru_cache(maxsize=32)
-def _table(members: tuple[PeerName, ...]) -> tuple[tuple[PeerName, ...], ...]:
+def _table(members: _Seated) -> tuple[tuple[PeerName, ...], ...]:
     """The order of each arc."""
-    points = sorted((_point(f"{name}#{turn}"), name) for name in members for turn in range(VIRTUAL_NODES))
+    points = sorted(
+        (_point(f"{seat}#{turn}"), name) for name, seat in members for turn in range(VIRTUAL_NODES)
+    )
     starts = [point for point, _ in points]
     names = [name for _, name in points] * 2
     return tuple(
@@ -108,7 +127,7 @@ def _table(members: tuple[PeerName, ...]) -> tuple[tuple[PeerName, ...], ...]:
 
 
 @lru_cache(maxsize=32)
-def _owners(members: tuple[PeerName, ...], replication: int) -> tuple[tuple[PeerName, ...], ...]:
+def _owners(members: _Seated, replication: int) -> tuple[tuple[PeerName, ...], ...]:
     """The first ones in the order of each arc."""
     return tuple([order[:replication] for order in _table(members)])
 

@@ -104,7 +104,7 @@ class Sources:
         from cloudburst_runtime.anna.ring import Circle  # a process with one store does without
 
         self.ring = ring
-        self._circle = Circle(ring.current.names, ring.replication, ring.current.factors)
+        self._circle = Circle.of(ring.current, ring.replication)
         self._become_several()
         self._elsewhere = self._seen
         return True

@@ -13,10 +13,19 @@ from cloudburst_runtime.vectors import Vector
 
 
 class Members(Wire):
-    """Stores that keep the keys; how many of them, for keys that have a replication factor of their own."""
+    """Stores that keep the keys.
+
+    Attributes
+    ----------
+    factors
+        How many of them, for keys that have a replication factor of their own.
+    seats
+        Of heirs, whose points on the circle they have: those of the first store that they descend from.
+    """
 
     names: list[PeerName]
     factors: dict[str, int] = {}
+    seats: dict[PeerName, PeerName] = {}
 
 
 class Estate(Wire):

@@ -162,6 +162,47 @@ def take_over(
             _write(disk, replica.keeper.logs, written(replica, forget_excess(replica.records)), Leeway.ALL)
 
 
+def open_adopted(config: Config, name: PeerName, dead: PeerName) -> Disk | None:
+    """Make the file of a store that has died that of its heir ``name``, and open it.
+
+    Its directory is renamed, which takes neither time nor room. None if it is left to `take_over`: what a
+    user has put beside the file, or has linked to another disk, stays where it is.
+
+    Raises
+    ------
+    StorageFull
+        If it is damaged, and there is no room to rescue it; then it is where it was.
+    """
+    from cloudburst_runtime.anna.inherit import adopt
+
+    left, own = os.path.join(config.state_dir, dead), os.path.join(config.state_dir, name)
+    if not _is_movable(left):
+        return None
+    try:
+        os.rename(left, own)
+    except OSError:
+        return None
+    try:
+        disk = open_state(config, name, anew=False)
+    except StorageError as error:
+        os.rename(own, left)
+        if isinstance(error, StorageFull):
+            raise
+        return None  # `take_over` says why
+    assert disk is not None
+    adopt(disk.found, name)
+    return disk
+
+
+def _is_movable(folder: str) -> bool:
+    """Whether a directory has a store's file that is not empty, and nothing else."""
+    try:
+        is_alone = not os.path.islink(folder) and os.listdir(folder) == [DATA_NAME]
+        return is_alone and os.path.getsize(os.path.join(folder, DATA_NAME)) > 0
+    except OSError:
+        return False
+
+
 def publish_rest(disk: Disk, replica: ReplicaCore) -> None:
     """Publish what atomic calls had committed when the runtime before ended, and forget their records.
 

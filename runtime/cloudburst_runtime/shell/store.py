@@ -21,6 +21,7 @@ from cloudburst_runtime.shell.arena import Heir
 from cloudburst_runtime.shell.disks import (
     Disk,
     has_state,
+    open_adopted,
     open_scratch,
     open_state,
     remove_state,
@@ -77,10 +78,11 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Sequence[
     as_store()
     heir = Heir(directory, HOLDING.segments)
     HOLDING.on_release = heir.free
-    replica = ReplicaCore(within_memory(config), name)
     files = [each for each in estates if has_state(config.state_dir, each)]
     try:
-        disk = open_state(config, name)
+        adopted = open_adopted(config, name, files[0]) if len(files) == 1 else None
+        disk = adopted or open_state(config, name)
+        replica = ReplicaCore(within_memory(config), name, None if adopted is None else adopted.found)
         if disk is not None:
             _inherit(config, disk, replica, estates)
     except StorageFull:  # if it joined, it would say that there are no such keys as it lacks

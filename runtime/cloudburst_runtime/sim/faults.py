@@ -29,7 +29,7 @@ OF_CLOCKS = ("off", "drifting", "set forward", "set back")
 OF_PROCESSES = ("executor killed", "client killed", "stillborn")
 OF_STORES = ("store killed", "store joined", "store left")
 OF_RESTARTS = ("all killed", "unsynced lost")
-OF_ESTATES = ("taken over", "died taking over", "begun with several")
+OF_ESTATES = ("adopted", "taken over", "died taking over", "begun with several")
 OF_AMBUSHES = ("killed before others knew",)
 """What a `World` counts when it really happens: a plan does not say that anything was there to be hit."""
 

@@ -26,8 +26,9 @@ class Mutant(NamedTuple):
 
     Attributes
     ----------
-    take_over, finish
-        What a store makes of what another has left, and of what atomic calls had committed.
+    take_over, adopt, finish
+        What a store makes of what another has left, as it copies or keeps the file, and of what atomic calls
+        had committed.
     come_back
         What a store on another host makes of what it has left itself.
     heir_waits_ms
@@ -43,6 +44,7 @@ class Mutant(NamedTuple):
     journal: type[Journal] = Journal
     session: type[ClientSession] = ClientSession
     take_over: Callable[..., Iterator[Change]] = inherit.inherit
+    adopt: Callable[..., None] = inherit.adopt
     finish: Callable[..., Iterator[list[Persist]]] = commits.finish
     come_back: Callable[..., list[bytes]] = estates.come_back
     heir_waits_ms: Millis = 0.0

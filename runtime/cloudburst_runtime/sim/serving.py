@@ -33,6 +33,11 @@ if TYPE_CHECKING:
 PEEK_MS = 20.0
 """The way to the supervisor, which may be busy; and the way back."""
 
+COPIED_SHARE = 0.4
+"""Of the heirs, those that cannot keep the file that they find."""
+ADOPTED_FROM = 0.7
+"""An heir that ends before it serves may have adopted a file, if it has come so far."""
+
 
 class ServingProcess(Process):
     """A process whose effects wait for its disk, if it has one."""
@@ -177,8 +182,9 @@ class StoreProcess(ServingProcess):
     core: StoreCore
 
     def __init__(self, world: World, name: PeerName, estates: tuple[PeerName, ...] = ()) -> None:
+        found = _adopted(world, name, estates)
         super().__init__(world, name, f"disk/pace/{name}")
-        self.replica = world.mutant.replica(world.config, name)
+        self.replica = world.mutant.replica(world.config, name, found)
         self._estates = estates
         if world.mutant.heir_waits_ms:
             world.after(world.mutant.heir_waits_ms, self._inherit)
@@ -215,7 +221,10 @@ def take_over(
 
 
 def die_taking_over(world: World, name: PeerName, estates: tuple[PeerName, ...], share: float) -> None:
-    """What an heir has written that ends amid this: some of it, and what was left is where it was."""
+    """What an heir has written that ends amid this: some of it, and what was left is where it was; or it has
+    just made the file its own."""
+    if share > ADOPTED_FROM and _adopted(world, name, estates) is not None:
+        return
     disk = world.disk(name)
     assert disk is not None
     replica = ReplicaCore(world.config, name)
@@ -224,6 +233,18 @@ def die_taking_over(world: World, name: PeerName, estates: tuple[PeerName, ...],
         _write(disk, replica, islice(units, int(share * len(units))))
         world.met["died taking over"] += bool(units)
         return
+
+
+def _adopted(world: World, name: PeerName, estates: Iterable[PeerName]) -> Recovered | None:
+    """What is on the only disk of these stores, which becomes their heir's; None where it has to copy."""
+    files = [estate for estate in estates if estate in world.disks]
+    if len(files) != 1 or world.random(f"adoption/{world.lives}/{name}").random() < COPIED_SHARE:
+        return None
+    world.disks[name] = world.disks.pop(files[0])
+    found = recover(world.disks[name].records())
+    world.mutant.adopt(found, name)
+    world.met["adopted"] += 1
+    return found
 
 
 def _units(world: World, disk: Disk, replica: ReplicaCore, left: Disk, anew: bool) -> Iterator[list[Persist]]:

@@ -272,6 +272,11 @@ def _nothing(*estate: Any) -> Iterator[Any]:
     yield from ()
 
 
+def _empty(found: Recovered, name: str) -> None:
+    """What `adopt` does with a file that is empty."""
+    found.versions.clear()
+
+
 def _none(found: Recovered, name: str, estate: Estate | None, anew: bool) -> list[bytes]:
     """What `come_back` does when nothing is to be kept."""
     return come_back(found, name, None, anew)
@@ -389,6 +394,9 @@ STORE_MUTANTS: dict[str, Mutant] = {
     ),
     "heir-begins-empty": Mutant(
         "who takes a dead store's place has nothing of it", take_over=_nothing, scenario="lww/estates"
+    ),
+    "heir-adopts-nothing": Mutant(
+        "who keeps a dead store's file does not look into it", adopt=_empty, scenario="lww/estates"
     ),
     "heir-serves-early": Mutant(
         "who takes a dead store's place serves before it has read what that left",
