@@ -12,7 +12,7 @@ import traceback
 from collections.abc import Callable
 from typing import NoReturn
 
-from cloudburst_runtime.shell.libc import LIBC
+from cloudburst_runtime.libc import LIBC
 from cloudburst_runtime.shell.shortage import EXIT_MEMORY
 from cloudburst_runtime.shell.threads import LIMITS
 

@@ -23,9 +23,9 @@ from functools import partial
 from typing import Protocol
 
 from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.libc import KEEPING
 from cloudburst_runtime.shell import unattended
 from cloudburst_runtime.shell.clock import now_ms
-from cloudburst_runtime.shell.libc import KEEPING
 from cloudburst_runtime.shell.threads import new_poll
 
 CLOCK_MONOTONIC = 1

@@ -27,9 +27,9 @@ from functools import partial
 from typing import Any
 
 from cloudburst_runtime.imported import imported
+from cloudburst_runtime.libc import LIBC, failure
 from cloudburst_runtime.segments import HUGE_BYTES
 from cloudburst_runtime.shell import helping
-from cloudburst_runtime.shell.libc import LIBC, failure
 
 MAP_FIXED = 0x10
 MADV_POPULATE_WRITE = 23

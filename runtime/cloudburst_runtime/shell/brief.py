@@ -16,7 +16,7 @@ from fcntl import fcntl
 from os import pread, pwrite  # now: user code may mock them later
 from typing import Any
 
-from cloudburst_runtime.shell.libc import KEEPING, failure
+from cloudburst_runtime.libc import KEEPING, failure
 from cloudburst_runtime.steady import monotonic
 
 HELD_UP_SECONDS, KEEP_SECONDS = 0.004, 0.25

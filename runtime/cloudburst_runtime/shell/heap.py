@@ -11,8 +11,8 @@ from __future__ import annotations
 
 import gc
 
+from cloudburst_runtime.libc import LIBC
 from cloudburst_runtime.shell import memory
-from cloudburst_runtime.shell.libc import LIBC
 
 TRIM_THRESHOLD, MMAP_THRESHOLD, ARENA_MAX = -1, -3, -8
 """As ``malloc.h`` numbers them."""

@@ -11,9 +11,9 @@ import os
 from collections.abc import Callable
 from typing import Any
 
+from cloudburst_runtime.libc import LIBC
 from cloudburst_runtime.shell import cgroups
 from cloudburst_runtime.shell.affinity import bind, free
-from cloudburst_runtime.shell.libc import LIBC
 
 _getcpu = getattr(LIBC, "sched_getcpu", None)
 

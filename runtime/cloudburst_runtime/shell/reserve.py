@@ -15,7 +15,7 @@ import ctypes
 import errno
 import os
 
-from cloudburst_runtime.shell.libc import LIBC, failure
+from cloudburst_runtime.libc import LIBC, failure
 
 RESERVE_BYTES_MIN, RESERVE_BYTES_MAX = 1 << 17, 3 << 19
 """In between, as much as is used. A deletion takes ten pages, and a five-hundredth of the value's size."""

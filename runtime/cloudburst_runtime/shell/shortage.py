@@ -15,8 +15,8 @@ from collections.abc import Callable
 
 from cloudburst_runtime.lattices.compound import AnyLattice, count_items
 from cloudburst_runtime.lattices.wrap import private_bytes
+from cloudburst_runtime.libc import KEEPING
 from cloudburst_runtime.shell import memory
-from cloudburst_runtime.shell.libc import KEEPING
 
 EXIT_MEMORY = 71
 ROOM_BYTES = 1 << 20
