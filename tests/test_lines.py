@@ -27,6 +27,7 @@ from cloudburst_runtime.shell import doorbell, lines
 from cloudburst_runtime.shell.roaming import Roaming
 from cloudburst_runtime.shell.spinning import Spin
 from cloudburst_runtime.shell.transport import COPIED_BYTES_MAX, Hub
+from cloudburst_runtime.unnamed import unnamed_file
 from cloudburst_runtime.values import Value
 from tests.amid import Amid
 
@@ -433,6 +434,14 @@ def test_memory_is_shared_also_by_a_python_that_was_built_for_older_systems(
         there.send(NODE, Done(2))
         assert line.words[line.out]
         assert arrive(here, 1) == [Received("c1", Done(2))]
+
+
+def test_such_a_python_needs_no_room_in_dev_shm_for_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Else a function's subprocesses could not print while that is full."""
+    monkeypatch.delattr(os, "memfd_create", raising=False)
+    with open(unnamed_file("label"), "rb") as file:
+        assert os.readlink(f"/proc/self/fd/{file.fileno()}").startswith("/memfd:label")
+        assert not os.get_inheritable(file.fileno())
 
 
 def test_memory_is_there_before_it_is_written() -> None:

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import os
 
+from cloudburst_runtime.libc import LIBC, failure
+
 MEMORY = "/dev/shm"
+MFD_CLOEXEC = 1
 
 
 def unnamed_file(label: str) -> int:
@@ -29,6 +32,10 @@ def unnamed_file(label: str) -> int:
     """
     if hasattr(os, "memfd_create"):
         return os.memfd_create(label)
-    if hasattr(os, "O_TMPFILE"):  # a Python built for older systems, as conda-forge's
+    if hasattr(LIBC, "memfd_create"):  # a Python built for older systems, as conda-forge's
+        if (fd := int(LIBC.memfd_create(label.encode(), MFD_CLOEXEC))) < 0:
+            raise failure()
+        return fd
+    if hasattr(os, "O_TMPFILE"):  # on such a system; others may fill that place
         return os.open(MEMORY, os.O_TMPFILE | os.O_RDWR | os.O_CLOEXEC, 0o600)
     raise OSError("this system has no files without a name")
