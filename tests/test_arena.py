@@ -22,13 +22,14 @@ import pytest
 
 from cloudburst_runtime import segments
 from cloudburst_runtime.lattices import LWW, SetLattice
-from cloudburst_runtime.lattices.wrap import delta, is_lost, is_shared, reveal
+from cloudburst_runtime.lattices.wrap import delta, is_lost, is_shared, reveal, shared_in
 from cloudburst_runtime.messages import Put
 from cloudburst_runtime.shared import Installed, Shared
 from cloudburst_runtime.shell import arena_file, backing, brief, copying, helping
 from cloudburst_runtime.shell.arena import Arena, Heir, reclaim
 from cloudburst_runtime.shell.backing import Backing
 from cloudburst_runtime.shell.holding import Holding
+from cloudburst_runtime.shell.returning import prune
 from cloudburst_runtime.values import decode, encode
 from cloudburst_runtime.wire import pack, unpack
 
@@ -288,6 +289,60 @@ def test_a_forked_child_reads_on_after_the_parent_has_let_go(arena: Arena, holdi
     assert os.waitpid(pid, 0)[1] == 0
     os.close(read)
     os.close(write)
+
+
+@pytest.mark.filterwarnings("ignore:This process:DeprecationWarning")
+def test_so_does_one_that_closes_all_descriptors_as_daemons_do(arena: Arena, holding: Holding) -> None:
+    array = reveal(put(arena, 3))
+    holding.before_fork()
+    pid = os.fork()
+    if pid == 0:
+        holding.after_fork_in_child()
+        os.closerange(3, os.sysconf("SC_OPEN_MAX"))
+        os.kill(os.getpid(), signal.SIGSTOP)
+        os._exit(0 if (array == 3).all() else 1)
+    holding.after_fork_in_parent()
+    os.waitpid(pid, os.WUNTRACED)
+    del array
+    for number in range(10, 30):
+        holding.settle()
+        put(arena, number)
+    os.kill(pid, signal.SIGCONT)
+    assert os.waitpid(pid, 0)[1] == 0
+
+
+def test_what_is_pledged_stays_though_nobody_holds_it(arena: Arena, holding: Holding, runtime: str) -> None:
+    lattice = put(arena, 3)
+    [shared] = shared_in(lattice)
+    message, name, segment = received(lattice), shared.arena, shared.segment
+    assert not new_arena(runtime, "c2").pledge(shared)
+    assert arena.pledge(shared)
+    del lattice, shared
+    holding.settle()
+    with arena_file.opened(name) as fd:
+        prune(fd)
+    assert reclaim(name) == [segment]
+    assert (reveal(unpack(message).lattice) == 3).all()
+    holding.settle()
+    arena.redeem()
+    assert reclaim(name) == []
+    assert is_lost(unpack(message).lattice)
+
+
+@pytest.mark.parametrize("is_pledged", [False, True])
+def test_a_removed_file_stays_open_while_something_is_pledged_there(
+    arena: Arena, holding: Holding, runtime: str, is_pledged: bool
+) -> None:
+    lattice = put(arena, 3)
+    [shared] = shared_in(lattice)
+    message = received(lattice)
+    assert not is_pledged or arena.pledge(shared)
+    arena_file.remove_directory(runtime)
+    assert is_pledged or not arena.pledge(shared)
+    del lattice, shared
+    holding.settle()
+    assert is_lost(unpack(message).lattice) != is_pledged
+    assert not is_shared(put(arena, 4))
 
 
 @contextlib.contextmanager

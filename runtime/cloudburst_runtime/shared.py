@@ -153,7 +153,8 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
             if self.held is None:
                 raise RuntimeUnavailable(
                     f"the shared memory {self.arena!r} no longer has this value: read its key again "
-                    "(or this process has too many files open to look there)"
+                    "or, if it is a call's result, make that call again (this process may have too many "
+                    "files open to look there, or somebody has emptied /dev/shm)"
                 )
             keeps = not self.held.copies(self.nbytes)
             views = self.held.views(self.offset, self.lengths)

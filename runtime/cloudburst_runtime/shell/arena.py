@@ -33,7 +33,7 @@ from cloudburst_runtime.shell.copying import Copy
 from cloudburst_runtime.shell.descriptors import TO_SPARE, is_shortage, shortage
 from cloudburst_runtime.shell.memory import check, spare
 from cloudburst_runtime.shell.repeats import Once, Section
-from cloudburst_runtime.shell.returning import bury, discard
+from cloudburst_runtime.shell.returning import bury, discard, prune
 from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.values import Value
 
@@ -54,6 +54,7 @@ class _File:
     def __init__(self, arena: str, fd: int) -> None:
         self.arena = arena
         self.fd = fd
+        self.is_there = arena_file.finder(arena)
         self.backing = Backing(fd)
         self._map: mmap.mmap | None = None
 
@@ -110,6 +111,7 @@ class Arena(Once):
         self._bytes_max = bytes_max
         self._fill_max = fill_max
         self._files: list[_File] = []
+        self._pledged: _File | None = None
         self._pool: Pool | None = None
         self._reclaimed_at = 0.0
         self._spare = 0
@@ -150,7 +152,28 @@ class Arena(Once):
 
     def disown(self) -> None:
         """In a forked child: the arena is the parent's."""
-        self._usable = False
+        self._usable, self._pledged = False, None
+
+    def pledge(self, shared: Shared) -> bool:
+        """Let the memory of a value that was written here outlive this process, until `redeem`; False if that
+        cannot be promised. One at a time, and within a section."""
+        file = next((file for file in self._files if file.arena == shared.arena), None)
+        if file is None or not self._usable:
+            return False
+        self._pledged = file
+        with contextlib.suppress(OSError):
+            arena_file.pledge(file.fd, shared.segment)
+            if file.is_there():
+                return True
+        self.redeem()
+        return False
+
+    def redeem(self) -> None:
+        """What was pledged is held by another, or is not needed."""
+        file, self._pledged = self._pledged, None
+        if file is not None:
+            with contextlib.suppress(OSError):  # it is closed
+                arena_file.pledge(file.fd, 0)
 
     # ------------------------------------------------------------ writing
 
@@ -183,7 +206,17 @@ class Arena(Once):
         began = monotonic()
         segment = None if self._pool is None else self._pool.take(size)
         CALLS.note(began)
+        if segment is not None and not self._files[segment.file].is_there():
+            self._give_back(segment)
+            self._give_up()
+            return None
         return segment
+
+    def _give_up(self) -> None:
+        """A file was removed: who has not opened it by now would not find what is written there."""
+        self._usable = False
+        for file in self._files:
+            prune(file.fd)
 
     def _open(self) -> None:
         if self._add_file():
@@ -319,7 +352,7 @@ def reclaim(arena: str, segments: list[int] | None = None) -> list[int]:
 
 
 def _reclaim_segment(fd: int, number: int) -> bool:
-    if not arena_file.lock(fd, number, fcntl.F_WRLCK):
+    if not arena_file.seize(fd, number):
         return False
     try:
         discard(fd, number, arena_file.read_line(fd, number))

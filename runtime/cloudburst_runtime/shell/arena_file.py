@@ -15,6 +15,9 @@ locks belong to an open file description and the kernel keeps them: those of a p
 gone with it, so no count is ever left over; and since a lock is taken in the kernel, whoever has taken a
 shared one and then finds the generation that it was told of has a segment that cannot be recycled under it.
 
+A write that was left for the store (`leaving`) has to outlive its writer, whose lock does not: so line 0
+names its segment, which is *pledged* until the store has taken it, or has noted that the writer is gone.
+
 The file is sparse and grows by doubling its length, so that a mapping of it lasts. Where the system has no
 such locks (they are Linux's) or no ``/dev/shm``, there are no arenas, and values travel in the messages.
 """
@@ -29,10 +32,11 @@ import stat
 import struct
 import time
 import zlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from typing import NamedTuple
 
-from cloudburst_runtime.shell.brief import CALLS
+from cloudburst_runtime.shell.brief import CALLS, exists
 
 ROOT = "/dev/shm"
 LINK = "runtime"
@@ -49,6 +53,8 @@ ABANDONED_SECONDS = 30.0
 _SETLK = getattr(fcntl, "F_OFD_SETLK", None)
 _lock = struct.Struct("hhqqi0q")  # struct flock
 _line = struct.Struct("=QQQQ")
+_pledge = struct.Struct("=Q")
+_PLEDGE_AT = _line.size - _pledge.size
 
 
 class Line(NamedTuple):
@@ -60,7 +66,7 @@ class Line(NamedTuple):
 
 
 ORPHANED = Line(MAGIC, 1, 0)
-"""Line 0 of a file whose writer is gone."""
+"""Line 0 of a file whose writer is gone; nothing is pledged there."""
 ALL = 0
 """As the number of segments to lock."""
 
@@ -198,6 +204,11 @@ def open_arena(arena: str, flags: int = os.O_RDONLY) -> int:
     return fd
 
 
+def finder(arena: str) -> Callable[[], bool]:
+    """What tells quickly whether others can still open an arena: somebody may empty ``/dev/shm``."""
+    return partial(exists, os.fsencode(_path(arena)))
+
+
 def _path(arena: str) -> str:
     """Where an arena lies. Its name may come from a message, and must not lead elsewhere."""
     directory, _, name = arena.partition("/")
@@ -301,6 +312,29 @@ def lines(fd: int) -> Iterator[tuple[int, Line]]:
 def write_line(fd: int, segment: int, line: Line) -> None:
     """Write a segment's line; the caller has its exclusive lock."""
     CALLS.pwrite(fd, _line.pack(*line, 0), segment * _line.size)
+
+
+def pledge(fd: int, segment: int) -> None:
+    """Name the segment that nobody else is to discard, or with 0 none; the caller is the file's writer."""
+    CALLS.pwrite(fd, _pledge.pack(segment), _PLEDGE_AT)
+
+
+def pledged(fd: int) -> int:
+    """Which that is."""
+    return int(_pledge.unpack(CALLS.pread(fd, _pledge.size, _PLEDGE_AT))[0])
+
+
+def seize(fd: int, segment: int) -> bool:
+    """Take the exclusive lock on a segment of anybody's, unless that is held or pledged.
+
+    The lock alone would keep the store from holding it; and it may be pledged just before that is taken.
+    """
+    if pledged(fd) == segment or not lock(fd, segment, fcntl.F_WRLCK):
+        return False
+    if pledged(fd) == segment:
+        lock(fd, segment, fcntl.F_UNLCK)
+        return False
+    return True
 
 
 def lock(fd: int, segment: int, kind: int, count: int = 1) -> bool:

@@ -112,6 +112,12 @@ def private(fd: int, offset: int, size: int) -> tuple[Private, int]:
     return memory, begin
 
 
+def keep_open(fd: int) -> None:
+    """Keep a file open with its locks for as long as this program runs, whatever descriptors it closes: a
+    page of it is mapped for good, if there is room."""
+    _mmap(None, ctypes.c_size_t(mmap.PAGESIZE), mmap.PROT_READ, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+
+
 def _filler_bytes(length: int) -> int:
     """So much that it fits into no gap but the one where the mapping was, and does not move what is there."""
     return length // 2 // HUGE_BYTES * HUGE_BYTES

@@ -10,6 +10,7 @@ microsecond; and a large value takes some ten of them on its way. The way by ``c
 from __future__ import annotations
 
 import ctypes
+import errno
 import os
 from collections.abc import Callable
 from fcntl import fcntl
@@ -73,6 +74,11 @@ class Calls:
 
 
 CALLS = Calls()
+
+
+def exists(path: bytes) -> bool:
+    """Whether there is such a file, or may be. It always keeps the interpreter."""
+    return not KEEPING.access(path, os.F_OK) or ctypes.get_errno() != errno.ENOENT
 
 
 def contents(path: str) -> bytes:

@@ -13,6 +13,7 @@ from __future__ import annotations
 import mmap
 import threading
 from collections import deque
+from collections.abc import Callable
 from typing import Any
 
 from cloudburst_runtime.anna.withdrawals import COUNT, WORDS, Withdrawals
@@ -54,6 +55,8 @@ class WriteBuffer:
     ----------
     kept
         What is to live until the store has taken so many bytes, and these; None: nothing.
+    on_taken
+        Is called when that is found to be so, while it still lives.
     withdrawals
         What the store has withdrawn.
 
@@ -77,6 +80,7 @@ class WriteBuffer:
         "_untold_bytes",
         "_words",
         "kept",
+        "on_taken",
         "withdrawals",
     )
 
@@ -88,6 +92,7 @@ class WriteBuffer:
         self._untold = self._untold_bytes = 0  # frames since the store was last woken
         self._fence = threading.Lock()
         self.kept: tuple[int, Any] | None = None
+        self.on_taken: Callable[[], None] = lambda: None
         self.withdrawals = Withdrawals(self._words[WITHDRAWALS:DATA])
 
     # ------------------------------------------------------------ the writer's end
@@ -132,6 +137,7 @@ class WriteBuffer:
     def keeps(self) -> bool:
         """Whether anything is kept that the store has not taken yet."""
         if self.kept is not None and self.kept[0] <= self._words[TAKEN]:
+            self.on_taken()
             self.kept = None
         return self.kept is not None
 

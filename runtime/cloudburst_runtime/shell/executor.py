@@ -227,7 +227,8 @@ class ExecutorProcess:
         self._calling = Calling(
             self.core, self.sandbox, self.loop, slate, board, self._catching_up.catch_up, self._run_inline
         )
-        self._leaving = Leaving(self.loop, self.core.cache.own)
+        self.arena = Spilling(directory, name, config, lambda: self.loop.lock)
+        self._leaving = Leaving(self.loop, self.core.cache.own, self.arena)
         self._store = StoreSide(self.core.endings, self.loop, self._leaving, self._usage)
         self._rows = Rows(
             self.core, self.sandbox, self.loop, slate, board, self._sentry, self._calling, self._store
@@ -236,7 +237,6 @@ class ExecutorProcess:
         fire = partial(self.loop.with_precedence, self.loop.fire_due)
         self._alarms = {key: Alarm(fire) for key in (runner.TIMER, stealing.TIMER)}
         """For the timers that user code is not to hold up."""
-        self.arena = Spilling(directory, name, config, lambda: self.loop.lock)
         holding.install()
         if config.trace:
             from cloudburst_runtime.shell.tracing import ExecutorTrace

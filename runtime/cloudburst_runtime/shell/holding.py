@@ -105,8 +105,9 @@ class Mapped:
         return copy.toreadonly()
 
     def is_over(self) -> bool:
-        """Whether nothing new will lie there: its writer is gone, or the file was removed."""
-        return arena_file.is_orphaned(self.fd) or self._is_removed()
+        """Whether nothing new will lie there: its writer is gone, or the file was removed. The writer pledges
+        before it looks for the file, and we look first: so one of us notices."""
+        return arena_file.is_orphaned(self.fd) or (self._is_removed() and not arena_file.pledged(self.fd))
 
     def _is_removed(self) -> bool:
         return os.fstat(self.fd).st_nlink == 0
@@ -309,6 +310,8 @@ class Holding:
 
     def after_fork_in_child(self) -> None:
         """Begin anew. What is held so far is left alone: the locks behind it are the parent's, too."""
+        for fd in self._for_child:
+            backing.keep_open(fd)
         self._arenas, self._ends, self._for_child = {}, set(), []
         self.ended.clear()
         self.released.clear()

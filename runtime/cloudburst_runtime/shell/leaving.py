@@ -14,6 +14,10 @@ from cloudburst_runtime.anna.marks import PLACES, Marks
 from cloudburst_runtime.anna.own import Own
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.lattices import AnyLattice
+from cloudburst_runtime.lattices.wrap import shared_in
+from cloudburst_runtime.messages import Put
+from cloudburst_runtime.shell.arena import Arena
+from cloudburst_runtime.shell.buffer import WriteBuffer
 from cloudburst_runtime.shell.holding import HOLDING
 from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.names import MARKS_NAME
@@ -29,11 +33,14 @@ class Leaving:
         Of the process.
     own
         The keys that it is entrusted with.
+    arena
+        Where its large values lie.
     """
 
-    def __init__(self, loop: Loop, own: Own) -> None:
+    def __init__(self, loop: Loop, own: Own, arena: Arena) -> None:
         self._loop = loop
         self._own = own
+        self._arena = arena
         self._marks: Marks | None = None
 
     def write(self, key: str, delta: AnyLattice, known: Callable[[], Vector]) -> bool:
@@ -52,9 +59,12 @@ class Leaving:
                 withdrawn = buffer.withdrawals.count
                 left = own.write(key, delta, buffer.withdrawals, known)
                 if left is not None:
-                    done = hub.leave(NODE, buffer, left.put, withdrawn, left.large) and not (
-                        left.begins and self._is_marked(key)
-                    )
+                    if left.large:
+                        done = self._leave_large(buffer, left.put, withdrawn)
+                    else:
+                        done = hub.leave(NODE, buffer, left.put, withdrawn) and not (
+                            left.begins and self._is_marked(key)
+                        )
                     if done:
                         own.wrote(left)
                     else:
@@ -62,6 +72,17 @@ class Leaving:
             if HOLDING.ended:  # values that the store has taken: nobody else may come by here for long
                 HOLDING.settle()
         return done
+
+    def _leave_large(self, buffer: WriteBuffer, put: Put, withdrawn: int) -> bool:
+        """Leave a value that lies in shared memory, which stays there even if this process ends now."""
+        [shared] = shared_in(put.lattice)
+        if buffer.keeps() or not self._arena.pledge(shared):
+            return False
+        buffer.on_taken = self._arena.redeem
+        if self._loop.hub.leave(NODE, buffer, put, withdrawn, large=True):
+            return True
+        self._arena.redeem()
+        return False
 
     def are_unwatched(self, keys: Iterable[str]) -> bool:
         """`Own.are_unwatched`, if this process sees the store's marks."""

@@ -58,7 +58,7 @@ class Requests:
         self._client, self._core, self._loop, self._arena = client, client.core, client.loop, client.arena
         self._interrupts = interrupts
         self._hear_executor = hear_executor
-        self._leaving = Leaving(client.loop, client.core.requests.store.own)
+        self._leaving = Leaving(client.loop, client.core.requests.store.own, client.arena)
         client.core.leases.are_unwatched = self._leaving.are_unwatched
         self._answers: dict[int, Any] = {}
         self._unheard: set[int] = set()

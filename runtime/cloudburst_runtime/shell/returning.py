@@ -186,7 +186,7 @@ def _return_segment(fd: int, number: int, generation: int) -> int | None:
         return None
     if line.generation != generation:
         return line.generation
-    if not arena_file.lock(fd, number, fcntl.F_WRLCK):
+    if not arena_file.seize(fd, number):
         return None if _is_read(fd, number) else generation
     try:
         if arena_file.read_line(fd, number).generation != generation:

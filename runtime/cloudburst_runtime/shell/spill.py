@@ -15,6 +15,7 @@ from functools import cached_property
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.segments import SHARED_BYTES_MIN, Segment
+from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.shell import arena_file, backing
 from cloudburst_runtime.shell.arena import SPARE_SECONDS, Arena
 from cloudburst_runtime.shell.copying import Copy
@@ -91,6 +92,15 @@ class Spilling(Arena):
         if (now := monotonic()) >= self._looks_at:
             self._is_short, self._looks_at = arena_file.taken() > spare(), now + SPARE_SECONDS
         return self._is_short
+
+    def pledge(self, shared: Shared) -> bool:
+        """As of `Arena`, of either."""
+        return super().pledge(shared) or self._disk.pledge(shared)
+
+    def redeem(self) -> None:
+        """As of `Arena`, of either."""
+        super().redeem()
+        self._disk.redeem()
 
     def close(self) -> None:
         """As of `Arena`, of both."""

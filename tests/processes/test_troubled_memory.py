@@ -1,0 +1,89 @@
+"""Large values where shared memory is short or is taken away, and their writers end."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+
+import numpy as np
+import psutil
+import pytest
+
+import cloudburst_nb as cb
+from cloudburst_runtime.shell import arena_file
+from cloudburst_runtime.shell.arena import reclaim
+from tests.processes.watching import directory_of, eventually, runtime, supervisor_of
+
+LIMIT = 30.0
+
+WRITER = """
+import os, sys
+import numpy as np
+import cloudburst_nb as cb
+cb.connect(sys.argv[1])
+for number in range(4):
+    cb.put("k", np.full(100_000, number))
+cb.keys()
+print(flush=True)
+input()
+cb.put("k", np.full(100_000, 99))
+if sys.argv[2] == "killed":
+    os.kill(os.getpid(), 9)
+"""
+
+
+def array(number: int) -> np.ndarray:
+    return np.full(100_000, number)
+
+
+@pytest.mark.parametrize("end", ["killed", "done"])
+def test_a_put_outlives_its_writer_though_others_want_room_before_the_store_has_it(end: str) -> None:
+    with runtime(executors_min=1, executors_max=1) as client:
+        directory = directory_of(client)
+        node = min(psutil.Process(supervisor_of(directory)).children(), key=psutil.Process.create_time)
+        command = [sys.executable, "-c", WRITER, client.address, end]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as writer:
+            assert writer.stdout is not None
+            writer.stdout.readline()
+            node.send_signal(signal.SIGSTOP)
+            try:
+                eventually(lambda: node.status() == psutil.STATUS_STOPPED)
+                writer.communicate(b"\n", timeout=LIMIT)
+                for arena in arena_file.others(arena_file.directory_name(directory) + "/"):
+                    reclaim(arena)
+            finally:
+                node.send_signal(signal.SIGCONT)
+        assert cb.get("k")[0] == 99
+
+
+def test_no_put_is_dropped_after_shared_memory_was_emptied() -> None:
+    """As systemd does when a user logs out."""
+    with runtime(executors_min=1, executors_max=1, history_max=1) as client:
+        cb.put("other", array(0))
+        view = cb.get("other")
+        cb.delete("other")
+        for number in range(4):
+            cb.put("k", array(number))
+        cb.keys()
+        arena_file.remove_directory(directory_of(client))
+        for number in range(4):  # the store lets go of the file
+            cb.put("k", number)
+            cb.keys()
+        for number in range(10, 14):
+            cb.put("k", array(number))
+            assert np.array_equal(cb.get("k"), array(number))
+        assert not view.any()
+
+
+def test_large_arguments_reach_a_new_executor_after_shared_memory_was_emptied() -> None:
+    with runtime(executors_min=1, executors_max=1) as client:
+        first = cb.function(lambda values: int(values[0]), name="first")
+        cb.put("k", array(0))
+        view = cb.get("k")
+        assert first(array(1)).get(LIMIT) == 1
+        arena_file.remove_directory(directory_of(client))
+        assert cb.function(lambda: os._exit(1), name="end", retries=0)().exception(LIMIT)
+        assert [first(array(number)).get(LIMIT) for number in range(2, 6)] == [2, 3, 4, 5]
+        assert not view.any()
