@@ -366,6 +366,22 @@ def test_an_heir_keeps_what_the_dead_store_kept_and_no_other_key_moves(
         settle_once(members)
 
 
+@pytest.mark.parametrize(
+    ("state_dir", "host", "joins"), [("here", "", True), ("here", "bee", False), ("", "", False)]
+)
+def test_the_first_stores_get_what_was_on_disk_in_one_handover(
+    state_dir: str, host: str, joins: bool
+) -> None:
+    members = Membership(Config(state_dir=state_dir))
+    members.join(members.spawn(), 0.0)
+    members.join(members.enlist(host) if host else members.spawn(), 0.0)
+    assert ("s3" in members.ring.current.names) == joins
+    settle_once(members)
+    members.join(members.spawn(), 0.0)
+    members.join(members.spawn(), 0.0)
+    assert "s5" not in members.ring.live
+
+
 def test_an_heir_without_room_is_started_again_later_each_time_and_the_ring_waits() -> None:
     bench = Bench(Config(stores_min=2, stores_max=2, replication=1, state_dir="somewhere"))
     bench.steward.join("s2", 1.0)

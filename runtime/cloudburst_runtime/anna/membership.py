@@ -3,13 +3,14 @@
 Law: one change of hands at a time. A store that has died is left out at once, for it will not come back;
 stores join, leave and keep hot keys only when the last ring is settled: when each store has said that it
 has all that is its own to keep. But an heir joins at once, and in the dead one's seat: so its keys need
-not go to others and back. A name is never given twice. A store on another host that has a disk of its own
-may come back, under another name; that is not waited for, except by who asks for what it alone has.
+not go to others and back. So do the first stores of a runtime with a ``state_dir``. A name is never given
+twice. A store on another host that has a disk of its own may come back, under another name; that is not
+waited for, except by who asks for what it alone has.
 
 ::
 
     settled ──join, leave, raise──► handing over ──every store: Settled──► settled
-       └───────────a store died──────────►┘└──a store died, an heir joins──►┘
+       └───────────a store died──────────►┘└──a store died, or joins at once──►┘
 """
 
 from __future__ import annotations
@@ -163,10 +164,17 @@ class Membership:
         self._fresh.pop(name, None)
         self._wanted[name] = None
         self._joined[name] = now
-        if self.ring.former and name in self.heirs.values():  # nothing is settled before it has been asked
+        if self.ring.former and self._is_urgent(name):
             current = self.ring.current
             return self._announce([*current.names, name], current.factors, [*self.ring.live, name], now)
         return self._advance(now)
+
+    def _is_urgent(self, name: PeerName) -> bool:
+        """Whether a store joins amid a handover. Nothing is settled before an heir has been asked. And while
+        the node hands out what it found on disk, others would get keys first that are this one's."""
+        if name in self.heirs.values():
+            return True
+        return bool(self._config.state_dir) and name not in self.afar and self.ring.former[0].names == [NODE]
 
     def leave(self, name: PeerName, now: Millis) -> list[Send]:
         """A store is to hand over what it has, and go."""
