@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
+import os
+import resource
+import socket
 import textwrap
 from pathlib import Path
 
+import psutil
 import pytest
 
-from tests.processes.watching import Script
+from tests.processes.watching import Script, directory_of, eventually, runtime, supervisor_of
 
 pytestmark = pytest.mark.usefixtures("alone")
 
@@ -243,3 +248,25 @@ def test_a_step_is_cancelled_where_no_connection_could_be_made_to_say_so(tmp_pat
         print(until(lambda: not os.path.exists(mark)))
         """
     ) == ["True", "True"]
+
+
+@pytest.mark.parametrize("first", ["put", "stores"])
+def test_a_node_that_has_none_left_goes_on_and_accepts_later(first: str) -> None:
+    with runtime(executors_min=1, executors_max=1, memory_bytes_max=200_000) as client:
+        directory = directory_of(client)
+        node = min(psutil.Process(supervisor_of(directory)).children(), key=psutil.Process.create_time)
+        client.put("precious", 1)
+        node.rlimit(resource.RLIMIT_NOFILE, (64, 64))
+        with contextlib.ExitStack() as crowd:
+            for _ in range(80):
+                crowd.enter_context(socket.socket(socket.AF_UNIX)).connect(os.path.join(directory, "node"))
+            for act in sorted(["put", "stores"], key=lambda each: each != first):
+                eventually(lambda: node.num_fds() == 64)
+                if act == "stores":
+                    assert len(client.stores()) == 1
+                else:
+                    for number in range(40):
+                        client.put(f"k{number}", bytes(20_000))
+            assert client.get("k0") == bytes(20_000)
+            eventually(lambda: node.status() == psutil.STATUS_SLEEPING)
+        assert told(f"cb.connect({client.address!r}); print(cb.get('precious'))") == ["1"]

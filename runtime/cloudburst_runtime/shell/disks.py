@@ -23,7 +23,7 @@ from cloudburst_runtime.effects import Persist
 from cloudburst_runtime.errors import StorageError, StorageFull
 from cloudburst_runtime.ids import NODE, PeerName
 from cloudburst_runtime.messages import Papers
-from cloudburst_runtime.shell import memory
+from cloudburst_runtime.shell import memory, spare_files
 from cloudburst_runtime.shell.names import DATA_NAME
 
 if TYPE_CHECKING:
@@ -307,6 +307,7 @@ def open_scratch(directory: str, config: Config, name: PeerName) -> Storage:
     """A disk for what does not fit into memory, in the runtime's own directory."""
     from cloudburst_runtime.shell.storage import LmdbStorage
 
+    spare_files.make_room()
     return LmdbStorage(os.path.join(directory, SCRATCH_NAME, name), config.disk_bytes_max, sync=False)
 
 

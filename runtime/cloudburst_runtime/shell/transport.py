@@ -47,7 +47,8 @@ COPIED_BYTES_MAX = 524_288
 """A longer message is sent in two pieces: to put its length before it would cost more than that."""
 
 HANDED_MS = 500.0
-"""How often to see, while there is nothing else, whether peers have taken what was handed to them."""
+"""How often to see, while there is nothing else, whether peers have taken what was handed to them, and
+whether there is a descriptor again for who wants to connect."""
 
 READABLE = int(select.POLLIN)
 
@@ -88,6 +89,7 @@ class Hub:
         self._poller.add(self._wake_r)
         self._watched: dict[int, str] = {}
         self._handing: list[Connection] = []
+        self._is_deaf = False  # the listener stays readable while there is no descriptor to accept with
         self.spin: Spin | None = None
         """What looks in eager waits, if anything does."""
         self.shares = True
@@ -488,7 +490,7 @@ class Hub:
     def wait(self, timeout_ms: float | None, eager: bool = False) -> list[tuple[int, int]]:
         """Block until something is ready; an ``eager`` wait spins before it sleeps, if `spin_for` allows it.
         It may be called without the loop's lock."""
-        if self._handing:
+        if self._handing or self._is_deaf:
             timeout_ms = HANDED_MS if timeout_ms is None else min(timeout_ms, HANDED_MS)
         return self._poller.poll(timeout_ms, eager)
 
@@ -574,6 +576,8 @@ class Hub:
             events += self._still_unreached()
         if self._handing:
             self._forget_handed()
+        if self._is_deaf:
+            self._accept()
         return events
 
     def _receive(self, connection: Connection, flags: int, events: list[Any]) -> None:
@@ -623,9 +627,10 @@ class Hub:
         while True:
             try:
                 sock, _ = self.listener.accept()
-            except (BlockingIOError, InterruptedError):
-                return
-            except OSError:
+            except OSError as error:
+                if descriptors.is_shortage(error) != self._is_deaf:
+                    self._is_deaf = not self._is_deaf
+                    (self._poller.remove if self._is_deaf else self._poller.add)(self.listener.fileno())
                 return
             if peer_uid(sock) not in (None, os.getuid()):
                 sock.close()
