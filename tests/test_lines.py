@@ -424,6 +424,20 @@ def test_what_has_come_is_news_until_it_is_taken(pair: Pair) -> None:
     assert not here.has_news("c1")
 
 
+def test_there_is_news_while_the_peer_has_more_than_the_socket_took(tmp_path: Path) -> None:
+    """Else a client would show what it holds, though the store has acknowledged a later write."""
+    with acquainted(tmp_path) as (here, there):
+        count = 0
+        while not there.backlogs:
+            there.send(NODE, Done(count := count + 1))
+        got = arrive(here, count - 1)
+        assert here.has_news("c1")
+        there.collect(there.wait(0.0))
+        assert [*got, *arrive(here, 1)][-1] == Received("c1", Done(count))
+        here.collect(here.wait(0.0))
+        assert not here.has_news("c1")
+
+
 def test_memory_is_shared_also_by_a_python_that_was_built_for_older_systems(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

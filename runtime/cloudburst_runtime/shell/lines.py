@@ -41,11 +41,11 @@ from cloudburst_runtime.unnamed import unnamed_file
 POSSIBLE = platform.machine() in ("x86_64", "AMD64") and sys.platform == "linux"
 """Whether this machine's processors write in order, and memory can be shared without a name."""
 
-SIZE, SEAT, LOOKS, TAKEN, HEARS, PIECE = 0, 1, 8, 9, 10, 16
+SIZE, SEAT, BEHIND, LOOKS, TAKEN, HEARS, PIECE = 0, 1, 2, 8, 9, 10, 16
 """Where things stand in one way's part, in words of eight bytes: the size of the piece of the stream that is
-there, the sender's seat (`seats`), whether somebody looks for a piece, how many bytes were taken out of the
-socket, whether a doorbell is heard, and the piece. What the two ends write lies in different lines of their
-caches."""
+there, the sender's seat (`seats`), whether it has more than the socket would take, whether somebody looks for
+a piece, how many bytes were taken out of the socket, whether a doorbell is heard, and the piece. What the two
+ends write lies in different lines of their caches."""
 RUNG = 2
 """Who looks writes 1; this is what the other end writes there, who rings ahead of a message."""
 WORD = 8
@@ -213,6 +213,10 @@ class Line:
     def name_seat(self, seat: int) -> None:
         """Say where this end and those that work for it are to sleep."""
         self.words[self.out + SEAT] = seat
+
+    def say_behind(self, is_behind: bool) -> None:
+        """Say whether this end has sent what is neither here nor in the socket yet."""
+        self.words[self.out + BEHIND] = is_behind
 
     def hear(self) -> None:
         """Say that this end's bell wakes it from now on."""

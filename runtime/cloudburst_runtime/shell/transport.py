@@ -400,6 +400,8 @@ class Hub:
     def _flush_later(self, connection: Connection) -> None:
         if connection not in self.backlogs:
             self.backlogs.add(connection)
+            if connection.line is not None:
+                connection.line.say_behind(True)
             self._poller.want_write(connection.sock.fileno(), True)
             self.wake()
             self.on_backlog()
@@ -527,7 +529,9 @@ class Hub:
         if connection is None or connection.rest or connection.large is not None:
             return True
         line = connection.line  # another thread may have heard its ring, and wait for the lock
-        return (line is not None and line.words[line.into] != 0) or self._poller.has_news()
+        if line is not None and (line.words[line.into] or line.words[line.into + lines.BEHIND]):
+            return True
+        return self._poller.has_news()
 
     def bytes_read(self) -> int:
         """How much was taken out of the sockets of the present peers; from any thread."""
@@ -609,6 +613,8 @@ class Hub:
                 return False
             if not connection.out:
                 self.backlogs.discard(connection)
+                if connection.line is not None:
+                    connection.line.say_behind(False)
                 self._poller.want_write(connection.sock.fileno(), False)
         return bool(flags & ~select.POLLOUT)
 
