@@ -298,6 +298,15 @@ def test_idleness_is_reported_again_after_twice_as_long():
     assert SetTimer("idle", 300.0) in bench.ran()
 
 
+def test_an_executor_is_not_idle_while_a_peer_has_yet_to_take_its_messages():
+    bench = Bench(executor_idle_ms=100.0)
+    bench.core.load.has_unsent = lambda: bench.now < 150.0
+    bench.now = 100.0
+    assert bench.take(Timer("idle")) == [SetTimer("idle", 200.0)]
+    bench.now = 200.0
+    assert Send("node", Idle()) in bench.take(Timer("idle"))
+
+
 def test_an_executor_with_a_waiting_task_is_not_idle_and_looks_again():
     bench = Bench(executor_idle_ms=100.0)
     referring(bench)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
+from collections.abc import Callable
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
@@ -118,6 +119,8 @@ class LoadWatch:
     """
 
     def __init__(self, config: Config, tasks: dict[TaskId, Task], is_light: along.IsLight) -> None:
+        self.has_unsent: Callable[[], bool] = lambda: False
+        """Whether a peer has yet to take messages that would end with this process."""
         self._is_light = is_light
         self._config = config
         self._tasks = tasks
@@ -459,7 +462,7 @@ class LoadWatch:
     def on_idle(self, now: Millis) -> Effects:
         """Say that there was nothing to do for long; again after twice as long, should that be lost."""
         period = self._config.executor_idle_ms
-        if self._tasks:
+        if self._tasks or self.has_unsent():
             return self._arm_idle(now + period)
         due = self._last_busy + period
         if now < due:

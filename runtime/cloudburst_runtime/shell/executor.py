@@ -212,6 +212,7 @@ class ExecutorProcess:
         self.interrupts = interrupts.Interrupts()
         self.loop = Loop(self.core, self.hub, carry, self._on_away, self.interrupts)
         self.interrupts.amid = self.loop.amid
+        self.core.load.has_unsent = lambda: bool(self.hub.backlogs)
         self.core.stealing.is_at_task = lambda: self.sandbox.at_task
         self.core.orders.has_unread = self.loop.has_unread
         self.core.arrears.announced = slate.announced
