@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import gc
+import signal
 import weakref
 from collections.abc import Iterator
 
 import pytest
 
 import cloudburst_nb as cb
-from tests.processes.watching import PATIENCE, eventually
+from cloudburst_nb.client import Client
+from cloudburst_runtime.shell.client import ClientShell
+from tests.processes.watching import PATIENCE, directory_of, eventually
 
 pytestmark = pytest.mark.processes
 
@@ -92,3 +95,63 @@ def test_who_waits_amid_a_step_is_refused() -> None:
             client.get("anything")
         client.put("from within", 1)
     eventually(lambda: cb.get("from within", None) == 1)
+
+
+def put_and_delete_amid(store, lock) -> list[object]:  # type: ignore[no-untyped-def]
+    """What is read after a finalizer's put, and after a put that follows its deletion."""
+    for _ in range(4):  # from then on the store is not waited for
+        store.put("k", "old")
+    with lock:
+        store.put("k", "finalized")
+    first = store.get("k")
+    for _ in range(4):
+        store.put("k", "old")
+    with lock:
+        store.delete("k")
+    store.put("k", "new")
+    store.delete("other")
+    return [first, store.get("k")]
+
+
+def test_what_is_done_amid_a_step_is_not_overtaken() -> None:
+    client = cb.up()
+    for _ in range(10):
+        assert put_and_delete_amid(client, client._shell.loop.lock) == ["finalized", "new"]
+
+
+def test_nor_is_it_in_a_function() -> None:
+    @cb.function
+    def rounds(cloudburst):  # type: ignore[no-untyped-def]
+        from cloudburst_runtime.shell.holding import RETURNING
+
+        [loop] = RETURNING.loops
+        return [put_and_delete_amid(cloudburst, loop.lock) for _ in range(10)]
+
+    assert rounds().get(PATIENCE) == [["finalized", "new"]] * 10
+
+
+def test_what_is_put_amid_the_last_step_is_stored() -> None:
+    other = Client(ClientShell(directory_of(cb.up())), None)
+    for number in range(4):
+        other.put("progress", number)
+    with other._shell.loop.lock:
+        other.put("checkpoint", "saved")
+    other.down()
+    eventually(lambda: cb.get("checkpoint", None) == "saved")
+
+
+def test_a_handler_of_sigterm_waits_for_the_end_of_a_step_and_is_not_lost_to_an_alarm() -> None:
+    client, called = cb.up(), []
+    numbers = (signal.SIGTERM, signal.SIGALRM)
+    before = [signal.signal(number, lambda got, _: called.append(got)) for number in numbers]
+    try:
+        client.put("k", 1)
+        with client._shell.loop.lock:
+            for number in numbers:
+                signal.raise_signal(number)
+            assert called == []
+        client._shell.loop.settle()
+        assert sorted(called) == sorted(numbers)
+    finally:
+        for number, handler in zip(numbers, before, strict=True):
+            signal.signal(number, handler)

@@ -532,6 +532,8 @@ class ClientShell:
         """
         if self.closed_because:
             return
+        if self.loop.posted:
+            self.loop.catch_up()
         self.closed_because = because
         self.loop.close()
         if self._alarm is not None:

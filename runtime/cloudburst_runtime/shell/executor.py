@@ -482,6 +482,8 @@ class ExecutorProcess:
             return self._perform_amid(task, kind, arguments)
         if inplace.answers != self._calling.heard:
             self._in_between(self._calling.hear)
+        if self.loop.posted:
+            self.loop.catch_up()
         act = self._write if kind == "write" else self._send if kind == "send" else self._ask
         return self._outside(act, task, kind, arguments)
 
@@ -496,6 +498,8 @@ class ExecutorProcess:
         was, sandbox.in_user_code = sandbox.in_user_code, False
         try:
             result = act(task, first, second)
+            if self.loop.posted:  # what is read next may be in the cache
+                self.loop.catch_up()
         finally:
             sandbox.in_user_code = was
             self.interrupts.end()

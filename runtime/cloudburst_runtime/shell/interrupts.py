@@ -1,4 +1,4 @@
-"""^C and the loop: an interrupt must not cut a core's transition in two; nor an alarm whose handler raises.
+"""^C and the loop: an interrupt must not cut a core's transition in two; nor SIGALRM or SIGTERM.
 
 Law: while the main thread is in a transition, or in a section of another kind, an interrupt is noted, and
 raised when that is over. However many clients a process has, it has one handler, which asks each of them.
@@ -21,6 +21,8 @@ interrupting = int(signal.SIGINT)
 """The signal that interrupts; an executor, which ^C is not for, has another one."""
 ALARM = int(getattr(signal, "SIGALRM", interrupting))
 """Its handlers raise as well, to end what takes long. They are put off in the same way."""
+TERM = int(signal.SIGTERM)
+"""So are these, after which a program may want to put what it has."""
 
 _all: tuple[Interrupts, ...] = ()
 """Those of the clients that are open."""
@@ -42,7 +44,7 @@ class _Handler:
         within: Interrupts | None = None
         for each in _all:
             if each.defers():
-                each.pending = (self, number)
+                each.pending[number] = self
                 return
             if each.opened:
                 within = each
@@ -86,7 +88,7 @@ class Interrupts:
     Attributes
     ----------
     pending
-        The handler that an interrupt has come to, if it has to wait, and its signal.
+        By signal, the handlers that interrupts have come to which have to wait.
     """
 
     def __init__(
@@ -98,7 +100,7 @@ class Interrupts:
         self._mark = mark
         self.amid = amid
         self.opened = False
-        self.pending: tuple[_Handler, int] | None = None
+        self.pending: dict[int, _Handler] = {}
         self._depth = 0
         self._main = threading.main_thread().ident
         _all = (*_all, self)
@@ -115,6 +117,9 @@ class Interrupts:
         alarm = _getsignal(ALARM)
         if type(alarm) is not _Handler and callable(alarm):  # mostly there is none
             _stand_before(ALARM)
+        term = _getsignal(TERM)
+        if type(term) is not _Handler and callable(term):
+            _stand_before(TERM)
         return True
 
     def guard(self) -> bool:
@@ -146,7 +151,7 @@ class Interrupts:
         global _all
         _all = tuple(each for each in _all if each is not self)
         if not _all and threading.get_ident() == self._main:
-            for number in (interrupting, ALARM):
+            for number in (interrupting, ALARM, TERM):
                 handler = _getsignal(number)
                 if type(handler) is _Handler:
                     signal.signal(number, handler.previous)
@@ -160,9 +165,12 @@ class Interrupts:
         return self.amid() or (self._depth > 0 and not self.opened)
 
     def _raise(self) -> None:
-        pending, self.pending = self.pending, None
-        if pending is not None:
-            self.interrupt(*pending, None)
+        if self.pending:
+            number, handler = self.pending.popitem()
+            try:
+                self.interrupt(handler, number, None)
+            finally:
+                self._raise()
 
     def interrupt(self, handler: _Handler, number: int, frame: Any) -> None:
         """Do what an interrupt does here, and mark what it raises."""

@@ -12,8 +12,8 @@ has been away for a while, and gives it back as soon as a foreground thread wait
 An interrupt (SIGINT) must not cut a core's transition in two: `interrupts` has it wait until that is over.
 
 Python runs finalizers and signal handlers between any two bytecodes, also amid a transition, and they may use
-the runtime. What they post there is handled at its end, and they cannot wait. A wait amid a wait of the same
-thread reads on.
+the runtime. What they post there is handled at its end, or else before the next operation of the store, and
+they cannot wait. A wait amid a wait of the same thread reads on.
 """
 
 from __future__ import annotations
@@ -104,7 +104,8 @@ class Loop:
         self.lock = lock
         self.amid: Callable[[], bool] = lock._is_owned
         """Whether this thread is in a section that has the lock: in a transition, if this is user code."""
-        self._posted: deque[Any] = deque()  # by user code amid a transition
+        self.posted: deque[Any] = deque()
+        """By user code amid a transition: who goes past the core is to `catch_up` first."""
         self._reader = 0  # the thread that has the role, a moment after it took it
         self.on_away = on_away
         self.closed = False
@@ -145,7 +146,7 @@ class Loop:
         ``leads_to``: a peer that will have a message of it, and wakes up meanwhile.
         """
         if self.amid():
-            self._posted.append(event)
+            self.posted.append(event)
             self.hub.wake()
             return
         with self.lock:
@@ -154,7 +155,7 @@ class Loop:
                 self.hub.announce(leads_to)
             try:
                 self.perform(self.core.handle(event, now))
-                if self._posted:
+                if self.posted:
                     self._catch_up()
             except MemoryError as error:
                 SHORTAGE.exit_if_cause_of(error)
@@ -174,7 +175,7 @@ class Loop:
             try:
                 for event in events:
                     self.perform(self.core.handle(event, now_ms()))
-                if self._posted:
+                if self.posted:
                     self._catch_up()
             except MemoryError as error:
                 SHORTAGE.exit_if_cause_of(error)
@@ -217,10 +218,14 @@ class Loop:
         if self.interrupts is not None and self.interrupts.pending:
             self.interrupts.settle()
 
+    def catch_up(self) -> None:
+        """Handle what was posted amid a section that has not seen to that; outside of any."""
+        self.post_all(())
+
     def _catch_up(self) -> None:
         """Handle what was posted amid a transition; the lock is held."""
-        while self._posted:
-            self.perform(self.core.handle(self._posted.popleft(), now_ms()))
+        while self.posted:
+            self.perform(self.core.handle(self.posted.popleft(), now_ms()))
 
     def perform(self, effects: list[Any]) -> None:
         """Carry out effects, in order; the lock is held."""
@@ -270,7 +275,7 @@ class Loop:
 
         if not (events := refusals(send, error)):
             raise error
-        self._posted.extend(events)
+        self.posted.extend(events)
         self.hub.wake()
 
     def set_timer(self, effect: SetTimer) -> None:
@@ -382,7 +387,7 @@ class Loop:
             self._fire_timers()
         if HOLDING.ended:
             HOLDING.settle()
-        if self._posted:
+        if self.posted:
             self._catch_up()
 
     # ------------------------------------------------------------ waiting in the foreground

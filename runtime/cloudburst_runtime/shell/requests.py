@@ -102,6 +102,8 @@ class Requests:
             inplace.asks(kind, arguments[0])
         if self._loop.amid():
             return self._store_amid(kind, arguments, session)
+        if self._loop.posted:
+            self._loop.catch_up()
         self.looks += kind == "read"
         if kind == "read" and session is None:
             found = None
