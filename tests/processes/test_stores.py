@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import signal
 import subprocess
@@ -465,3 +466,15 @@ def test_load_starts_stores_and_raises_a_hot_key_and_rest_takes_both_back_with_n
         assert client._stores().factors == {}
         assert client.get("hot") == 7
         assert {key: client.get(key) for key in written} == written
+
+
+def test_what_an_heir_brings_has_met_no_other_write(tmp_path: Path) -> None:
+    keys = [f"k{number}" for number in range(60)]
+    with runtime(stores_min=3, stores_max=3, replication=2, state_dir=str(tmp_path)) as client:
+        eventually(lambda: settled(client, 3))
+        for key, number in itertools.product(keys, range(2)):
+            client.put(key, {number})
+        os.kill(pid_of(directory_of(client), "s2"), signal.SIGKILL)
+        eventually(lambda: "s4" in [store.name for store in client.stores()])
+        eventually(lambda: settled(client, 3))
+        assert [key for key in keys for version in client.history(key) if version.met] == []

@@ -64,6 +64,8 @@ class Records:
         The earlier versions of keys; by key, those that are kept, the oldest first.
     base, former
         Up to which change another name counted, before this store began where that one had ended.
+    recounted
+        Whether an heir's versions may come, or are here: counted anew, they seem to have met all others.
 
     Examples
     --------
@@ -88,6 +90,7 @@ class Records:
         self.cold = 0
         self.base = 0
         self.former: PeerName = ""
+        self.recounted = False
         self._config = config
 
     # ------------------------------------------------------------ reading
@@ -263,7 +266,7 @@ class Records:
                 seen = joined(before.deps or {}, entry.deps)
                 entry = Entry(entry.generation, entry.lattice, joined(version, entry.version), seen)
             else:
-                met = self._between(before, version, entry)
+                met = () if self.recounted else self._between(before, version, entry)
                 mine = Entry(before.generation, before.lattice, version, before.deps or {})
                 theirs, entry = entry, later(mine, entry)
                 if before.generation > theirs.generation:

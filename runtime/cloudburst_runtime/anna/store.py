@@ -266,6 +266,7 @@ class StoreCore(Surveyor):
             return self._report()
         before, owners = self.owners, Owners(ring)
         self.owners = owners
+        self.replica.records.recounted = bool(ring.heirs)
         others = [name for name in ring.live if name != self.name]
         self.exchange.epoch = ring.epoch
         self.exchange.meet(others, ring.afar)
