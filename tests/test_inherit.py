@@ -273,6 +273,15 @@ def test_what_an_heir_cannot_adopt_stays_where_it_is(tmp_path: Path, why: str) -
     assert sorted(tmp_path.rglob("*")) == before
 
 
+def test_a_file_that_an_heir_has_died_of_is_copied_by_the_next(tmp_path: Path) -> None:
+    """LMDB may read a damaged file well, and abort at the first write."""
+    fill(Config(state_dir=str(tmp_path)), "s3")
+    ended = subprocess.run(
+        [sys.executable, "-c", HEIR, tmp_path, "s2", "s3"], capture_output=True, timeout=60
+    )
+    assert (ended.returncode, [path.name for path in tmp_path.iterdir()]) == (NO_ROOM_STATUS, ["s3"])
+
+
 def test_an_heir_without_room_to_rescue_a_file_leaves_it_where_it_was(tmp_path: Path) -> None:
     fill(Config(state_dir=str(tmp_path)), "s2")
     path = tmp_path / "s2" / DATA_NAME

@@ -81,7 +81,8 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Sequence[
     HOLDING.on_release = heir.free
     files = [each for each in estates if has_state(config.state_dir, each)]
     try:
-        adopted = open_adopted(config, name, files[0]) if len(files) == 1 else None
+        # If an heir has died as well before all was settled, it may have been of that file: a copy mends it.
+        adopted = open_adopted(config, name, estates[0]) if len(estates) == 1 else None
         disk = adopted or open_state(config, name)
         replica = ReplicaCore(within_memory(config), name, None if adopted is None else adopted.found)
         if disk is not None:
