@@ -329,6 +329,19 @@ def test_what_is_pledged_stays_though_nobody_holds_it(arena: Arena, holding: Hol
     assert is_lost(unpack(message).lattice)
 
 
+def test_a_pledge_that_comes_just_before_the_lock_counts_and_none_outlasts_the_runtime(
+    arena: Arena, runtime: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    [shared] = shared_in(put(arena, 3))
+    with arena_file.opened(shared.arena) as fd:
+        with monkeypatch.context() as patch:
+            patch.setattr(arena_file, "lock", lambda *_: arena.pledge(shared))
+            assert not arena_file.seize(fd, shared.segment)
+        assert arena_file.pledged(fd) == shared.segment
+        arena_file.remove_runtime(runtime)
+        assert not arena_file.pledged(fd)
+
+
 @pytest.mark.parametrize("is_pledged", [False, True])
 def test_a_removed_file_stays_open_while_something_is_pledged_there(
     arena: Arena, holding: Holding, runtime: str, is_pledged: bool

@@ -12,7 +12,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from tests.processes.watching import Script, directory_of, eventually, runtime, supervisor_of
+from tests.processes.watching import Script, directory_of, eventually, node_of, runtime
 
 pytestmark = pytest.mark.usefixtures("alone")
 
@@ -254,7 +254,7 @@ def test_a_step_is_cancelled_where_no_connection_could_be_made_to_say_so(tmp_pat
 def test_a_node_that_has_none_left_goes_on_and_accepts_later(first: str) -> None:
     with runtime(executors_min=1, executors_max=1, memory_bytes_max=200_000) as client:
         directory = directory_of(client)
-        node = min(psutil.Process(supervisor_of(directory)).children(), key=psutil.Process.create_time)
+        node = node_of(directory)
         client.put("precious", 1)
         node.rlimit(resource.RLIMIT_NOFILE, (64, 64))
         with contextlib.ExitStack() as crowd:

@@ -16,6 +16,8 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
+import psutil
+
 from cloudburst_nb import runtimes
 from cloudburst_nb.client import Client
 from cloudburst_runtime.config import Config
@@ -81,6 +83,11 @@ def supervisor_of(directory: str) -> int:
     """The process that holds the runtime's lock."""
     with open(os.path.join(directory, "lock")) as file:
         return int(file.read())
+
+
+def node_of(directory: str) -> psutil.Process:
+    """The supervisor's first child."""
+    return min(psutil.Process(supervisor_of(directory)).children(), key=psutil.Process.create_time)
 
 
 def pid_of(directory: str, name: str) -> int:

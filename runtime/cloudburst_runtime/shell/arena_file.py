@@ -114,6 +114,8 @@ def remove_directory(runtime: str) -> None:
 
 def remove_runtime(directory: str) -> None:
     """Remove a runtime's directory: its arenas first, for their name follows from it."""
+    for arena in others(directory_name(directory) + "/"):
+        orphan(arena)  # or whoever keeps an array would keep what is pledged
     remove_directory(directory)
     _remove(directory)
 
@@ -231,6 +233,12 @@ def orphan(arena: str) -> None:
     """Note in a file that its writer is gone."""
     with contextlib.suppress(OSError), opened(arena) as fd:
         write_line(fd, 0, ORPHANED)
+
+
+def orphan_open(fd: int) -> None:
+    """The same of one that is open for reading, and may have no name."""
+    with contextlib.suppress(OSError), open(f"/proc/self/fd/{fd}", "r+b", buffering=0) as again:
+        write_line(again.fileno(), 0, ORPHANED)
 
 
 def is_orphaned(fd: int) -> bool:

@@ -107,14 +107,15 @@ class Mapped:
     def is_over(self) -> bool:
         """Whether nothing new will lie there: its writer is gone, or the file was removed. The writer pledges
         before it looks for the file, and we look first: so one of us notices."""
-        return arena_file.is_orphaned(self.fd) or (self._is_removed() and not arena_file.pledged(self.fd))
+        return arena_file.is_orphaned(self.fd) or (self.is_removed() and not arena_file.pledged(self.fd))
 
-    def _is_removed(self) -> bool:
+    def is_removed(self) -> bool:
+        """Whether the file has no name any more."""
         return os.fstat(self.fd).st_nlink == 0
 
     def prune(self) -> None:
         """If the file was removed, give back what is not held: a small array would keep all of it."""
-        if self._is_removed():
+        if self.is_removed():
             prune(self.fd)
 
     def close(self) -> None:
@@ -249,6 +250,16 @@ class Holding:
                     mapped.prune()
                 else:
                     self._arenas.pop(mapped.arena).close()
+
+    def orphan_removed(self, runtime: str, name: str) -> None:
+        """A process is gone, and the store has all that it left: note that in its files without a name."""
+        first = f"{arena_file.directory_name(runtime)}/{name}"
+        with self._lock:
+            for mapped in list(self._arenas.values()):
+                if mapped.arena.partition(arena_file.FURTHER)[0] == first and mapped.is_removed():
+                    arena_file.orphan_open(mapped.fd)
+                    if not mapped.counts:
+                        self._close_if_over(mapped.arena)
 
     def segments(self, arena: str) -> dict[int, int]:
         """The segments of an arena that this process holds, with the number of holds."""

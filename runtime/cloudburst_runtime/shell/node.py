@@ -65,6 +65,7 @@ class _Supervised:
             if event.peer == SUPERVISOR:
                 self._clear_up()
             self.heir.inherit(event.peer)
+            HOLDING.orphan_removed(self.directory, event.peer)
             RETURNING.search(self.directory)
         effects = self.core.handle(event, now)
         for effect in effects:

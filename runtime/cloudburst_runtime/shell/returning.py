@@ -179,7 +179,7 @@ def _return_segment(fd: int, number: int, generation: int) -> int | None:
     -------
     int | None
         The generation that it has now if it is to be looked at again; None if it has no memory, or somebody
-        holds it and will let go of it.
+        holds it and will let go of it: the store, if it is pledged.
     """
     line = arena_file.read_line(fd, number)
     if not _has_memory(fd, line):
