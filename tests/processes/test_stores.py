@@ -478,3 +478,6 @@ def test_what_an_heir_brings_has_met_no_other_write(tmp_path: Path) -> None:
         eventually(lambda: "s4" in [store.name for store in client.stores()])
         eventually(lambda: settled(client, 3))
         assert [key for key in keys for version in client.history(key) if version.met] == []
+        for key in keys:  # only what is new is gossiped, of versions with two stores' numbers
+            client.put(key, {2})
+        assert [key for key in keys for version in client.history(key) if version.met] == []

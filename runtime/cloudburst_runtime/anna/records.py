@@ -65,7 +65,8 @@ class Records:
     base, former
         Up to which change another name counted, before this store began where that one had ended.
     recounted
-        Whether an heir's versions may come, or are here: counted anew, they seem to have met all others.
+        Whether an heir's versions have yet to be compared: counted anew, they seem to have met all others.
+        No meeting of two stores is noted meanwhile.
 
     Examples
     --------
@@ -266,7 +267,8 @@ class Records:
                 seen = joined(before.deps or {}, entry.deps)
                 entry = Entry(entry.generation, entry.lattice, joined(version, entry.version), seen)
             else:
-                met = () if self.recounted else self._between(before, version, entry)
+                if not self.recounted and not covers(full or entry.version, version):
+                    met = self._between(before, version, entry)
                 mine = Entry(before.generation, before.lattice, version, before.deps or {})
                 theirs, entry = entry, later(mine, entry)
                 if before.generation > theirs.generation:
@@ -429,11 +431,11 @@ class Records:
 
     @staticmethod
     def _between(before: Stored, version: Vector, entry: Entry) -> Sequence[Met]:
-        """What met if neither of two stores had heard of the other's value."""
+        """What met, if the other store had not heard of the value here, nor this one of the other's."""
         mine, theirs = before.lattice, entry.lattice
         if mine is None or theirs is None or isinstance(mine, Cold):
             return ()
-        if before.generation != entry.generation or covers(entry.version, version):
+        if before.generation != entry.generation:
             return ()
         return () if covers(version, entry.version) else meetings.between(mine, theirs)
 
