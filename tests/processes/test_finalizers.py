@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import os
 import signal
 import weakref
 from collections.abc import Iterator
@@ -11,7 +12,9 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.client import Client
+from cloudburst_runtime.anna.own import Own
 from cloudburst_runtime.shell.client import ClientShell
+from cloudburst_runtime.shell.interrupts import put_off
 from tests.processes.watching import PATIENCE, directory_of, eventually
 
 pytestmark = pytest.mark.processes
@@ -140,10 +143,10 @@ def test_what_is_put_amid_the_last_step_is_stored() -> None:
     eventually(lambda: cb.get("checkpoint", None) == "saved")
 
 
-def test_a_handler_of_sigterm_waits_for_the_end_of_a_step_and_is_not_lost_to_an_alarm() -> None:
+def test_an_interrupt_that_waits_for_the_end_of_a_step_is_not_lost_to_an_alarm() -> None:
     client, called = cb.up(), []
-    numbers = (signal.SIGTERM, signal.SIGALRM)
-    before = [signal.signal(number, lambda got, _: called.append(got)) for number in numbers]
+    numbers = (signal.SIGINT, signal.SIGALRM)
+    before = [signal.signal(number, lambda got, frame: called.append(frame and got)) for number in numbers]
     try:
         client.put("k", 1)
         with client._shell.loop.lock:
@@ -155,3 +158,32 @@ def test_a_handler_of_sigterm_waits_for_the_end_of_a_step_and_is_not_lost_to_an_
     finally:
         for number, handler in zip(numbers, before, strict=True):
             signal.signal(number, handler)
+
+
+@pytest.mark.filterwarnings("ignore:This process:DeprecationWarning")
+def test_a_process_that_is_forked_amid_a_step_can_be_interrupted() -> None:
+    cb.up().put("k", 1)
+    with put_off():
+        if not (pid := os.fork()):
+            try:
+                signal.raise_signal(signal.SIGINT)
+            except KeyboardInterrupt:
+                os._exit(0)
+            os._exit(1)
+    assert os.waitpid(pid, 0)[1] == 0
+
+
+@pytest.mark.parametrize("lattice", [None, "counter"])
+def test_a_put_that_another_signal_breaks_off_once_it_is_left_hides_nothing(lattice, monkeypatch) -> None:  # type: ignore[no-untyped-def]
+    def terminated(*_: object) -> None:
+        raise SystemExit
+
+    for _ in range(4):
+        cb.put("k", 1, lattice=lattice)
+    with monkeypatch.context() as patch:
+        patch.setattr(Own, "wrote", terminated)
+        with pytest.raises(SystemExit):
+            cb.put("k", 100, lattice=lattice)
+    assert cb.get("k") == (104 if lattice else 100)
+    cb.put("k", 1, lattice=lattice)
+    assert cb.get("k") == (105 if lattice else 1)

@@ -290,6 +290,11 @@ class Own:
             if oldest in self.keys:
                 self.keys[oldest].value = None
 
+    def doubt(self, key: str) -> None:
+        """Nobody knows whether a write was left: the store is asked again, and totals begin anew."""
+        self.keys.pop(key, None)
+        self._totals.abandon(key)
+
     def missed(self, left: Left, delta: AnyLattice) -> None:
         """The store may not find what was left: its writer is about to put it in the ordinary way."""
         generation = UNMARKED if left.begins else left.put.generation

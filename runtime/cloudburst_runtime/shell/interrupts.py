@@ -1,4 +1,4 @@
-"""^C and the loop: an interrupt must not cut a core's transition in two; nor SIGALRM or SIGTERM.
+"""^C and the loop: an interrupt must not cut a core's transition in two; nor an alarm whose handler raises.
 
 Law: while the main thread is in a transition, or in a section of another kind, an interrupt is noted, and
 raised when that is over. However many clients a process has, it has one handler, which asks each of them.
@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import _signal  # type: ignore[import-not-found]
 import contextlib
+import os
 import signal
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -21,11 +23,18 @@ interrupting = int(signal.SIGINT)
 """The signal that interrupts; an executor, which ^C is not for, has another one."""
 ALARM = int(getattr(signal, "SIGALRM", interrupting))
 """Its handlers raise as well, to end what takes long. They are put off in the same way."""
-TERM = int(signal.SIGTERM)
-"""So are these, after which a program may want to put what it has."""
 
 _all: tuple[Interrupts, ...] = ()
 """Those of the clients that are open."""
+
+
+def _forget_all() -> None:
+    """In a forked child: nobody would end the sections that its parent was in."""
+    global _all
+    _all = ()
+
+
+os.register_at_fork(after_in_child=_forget_all)
 
 
 class _Handler:
@@ -117,9 +126,6 @@ class Interrupts:
         alarm = _getsignal(ALARM)
         if type(alarm) is not _Handler and callable(alarm):  # mostly there is none
             _stand_before(ALARM)
-        term = _getsignal(TERM)
-        if type(term) is not _Handler and callable(term):
-            _stand_before(TERM)
         return True
 
     def guard(self) -> bool:
@@ -151,7 +157,7 @@ class Interrupts:
         global _all
         _all = tuple(each for each in _all if each is not self)
         if not _all and threading.get_ident() == self._main:
-            for number in (interrupting, ALARM, TERM):
+            for number in (interrupting, ALARM):
                 handler = _getsignal(number)
                 if type(handler) is _Handler:
                     signal.signal(number, handler.previous)
@@ -168,7 +174,7 @@ class Interrupts:
         if self.pending:
             number, handler = self.pending.popitem()
             try:
-                self.interrupt(handler, number, None)
+                self.interrupt(handler, number, sys._getframe())
             finally:
                 self._raise()
 

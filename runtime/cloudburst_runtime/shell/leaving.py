@@ -59,16 +59,20 @@ class Leaving:
                 withdrawn = buffer.withdrawals.count
                 left = own.write(key, delta, buffer.withdrawals, known)
                 if left is not None:
-                    if left.large:
-                        done = self._leave_large(buffer, left.put, withdrawn)
-                    else:
-                        done = hub.leave(NODE, buffer, left.put, withdrawn) and not (
-                            left.begins and self._is_marked(key)
-                        )
-                    if done:
-                        own.wrote(left)
-                    else:
-                        own.missed(left, delta)
+                    try:
+                        if left.large:
+                            done = self._leave_large(buffer, left.put, withdrawn)
+                        else:
+                            done = hub.leave(NODE, buffer, left.put, withdrawn) and not (
+                                left.begins and self._is_marked(key)
+                            )
+                        if done:
+                            own.wrote(left)
+                        else:
+                            own.missed(left, delta)
+                    except BaseException:  # of a signal handler that is not put off
+                        own.doubt(key)
+                        raise
             if HOLDING.ended:  # values that the store has taken: nobody else may come by here for long
                 HOLDING.settle()
         return done
