@@ -116,7 +116,7 @@ def run_node(
     hub.adopt(supervisor, SUPERVISOR)
     hub.listen(listener)
     as_store()
-    spare_files.put_aside()
+    spare_files.put_aside()  # afterwards: readers have the lower limit, and open the same arenas
     heir = Heir(directory, HOLDING.segments)
     HOLDING.on_release = heir.free
     clock = RuntimeClock(directory)

@@ -20,24 +20,37 @@ LIMIT_MAX = 65_536
 """The limit is raised up to here, if the system allows it."""
 
 _aside: list[int] = []
+_spent = 0
 
 
 def put_aside() -> None:
     """Have as many descriptors as the system allows, and keep some for `make_room`, which imports call."""
+    global _spent
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     most = LIMIT_MAX if hard == resource.RLIM_INFINITY else min(hard, LIMIT_MAX)
     with contextlib.suppress(OSError, ValueError):
         if 0 <= soft < most:
             resource.setrlimit(resource.RLIMIT_NOFILE, (most, hard))
-        while len(_aside) < TO_SPARE:
-            _aside.append(os.open(os.devnull, os.O_RDONLY))
+    _spent = TO_SPARE
+    refill()
     sys.meta_path.insert(0, _BeforeImports)
 
 
 def make_room() -> None:
     """Close some of those that were put aside, if no others are free."""
+    global _spent
     while _aside and shortage(AT_ONCE):
         os.close(_aside.pop())
+        _spent += 1
+
+
+def refill() -> None:
+    """Put aside again what was spent, before those who wait to connect take it."""
+    global _spent
+    with contextlib.suppress(OSError):
+        while _spent:
+            _aside.append(os.open(os.devnull, os.O_RDONLY))
+            _spent -= 1
 
 
 class _BeforeImports:

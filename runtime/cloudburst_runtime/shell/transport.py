@@ -27,7 +27,7 @@ import msgspec
 from cloudburst_runtime.effects import PeerLost, Received, Unreached
 from cloudburst_runtime.ids import NODE, PeerName, is_client, is_store
 from cloudburst_runtime.messages import Hello, Update
-from cloudburst_runtime.shell import descriptors, lines, seats
+from cloudburst_runtime.shell import descriptors, lines, seats, spare_files
 from cloudburst_runtime.shell.batch import Batch
 from cloudburst_runtime.shell.buffer import WriteBuffer, at_one_moment
 from cloudburst_runtime.shell.clock import HostClock
@@ -630,6 +630,7 @@ class Hub:
 
     def _accept(self) -> None:
         assert self.listener is not None
+        spare_files.refill()
         while True:
             try:
                 sock, _ = self.listener.accept()
