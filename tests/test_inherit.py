@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import lmdb
 import pytest
@@ -280,6 +283,18 @@ def test_a_file_that_an_heir_has_died_of_is_copied_by_the_next(tmp_path: Path) -
         [sys.executable, "-c", HEIR, tmp_path, "s2", "s3"], capture_output=True, timeout=60
     )
     assert (ended.returncode, [path.name for path in tmp_path.iterdir()]) == (NO_ROOM_STATUS, ["s3"])
+
+
+def test_it_is_adopted_all_the_same_if_there_is_no_room_for_that(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    config = Config(state_dir=str(tmp_path))
+    fill(config, "s3")
+    assert disks.to_adopt(config, ["s2", "s3"]) is None
+    monkeypatch.setattr(os, "statvfs", lambda path: SimpleNamespace(f_bavail=100, f_frsize=4096))
+    assert disks.to_adopt(config, ["s2", "s3"]) == "s3"
+    shutil.copytree(tmp_path / "s3", tmp_path / "s2")
+    assert disks.to_adopt(config, ["s2", "s3"]) is None
 
 
 def test_an_heir_without_room_to_rescue_a_file_leaves_it_where_it_was(tmp_path: Path) -> None:

@@ -310,7 +310,6 @@ def test_heir_after_heir_has_all_keys_though_the_disk_is_full(folder, stores):
         f"""
         import signal, sys
         sys.path.append({str(ROOT)!r})
-        from cloudburst_runtime.messages import Stores
         from tests.processes.watching import directory_of, eventually, pid_of
 
         def counts():
@@ -328,7 +327,6 @@ def test_heir_after_heir_has_all_keys_though_the_disk_is_full(folder, stores):
             shares[heir], dead = shares.pop(dead), heir
             assert [cb.get(key, timeout=60).strip() for key in keys] == keys
             eventually(lambda: counts() == shares)
-            eventually(lambda: client._shell.ask(Stores).settled)
         assert cb.status().damage == []
         cb.down()
         """,

@@ -9,7 +9,7 @@ import contextlib
 import functools
 import os
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -37,6 +37,8 @@ STORE = re.compile(r"s\d+")
 BATCH_MAX, BATCH_BYTES_MAX = 1_000, 32 << 20
 """Records that are written together when a store takes over another's, and bytes of their values: these are
 in memory three times then, whatever the store may keep there."""
+COPIES_ROOM = 2
+"""So many times its size the copy of a file may take, with the blocks that it has in advance."""
 MEMORY_SHARE = 0.5
 """Of the memory there is, for the values of a store that was not told how much it may take."""
 
@@ -160,6 +162,23 @@ def take_over(
     if names:
         with contextlib.suppress(StorageFull):  # the next start finds them again
             _write(disk, replica.keeper.logs, written(replica, forget_excess(replica.records)), Leeway.ALL)
+
+
+def to_adopt(config: Config, estates: Sequence[PeerName]) -> PeerName | None:
+    """Whose file an heir of these stores is to keep, if they have left only one.
+
+    If there are several stores, an heir has died before all was settled. That may have been of the file, and
+    a copy would mend it: so one is made, if there is room.
+    """
+    files = [name for name in estates if has_state(config.state_dir, name)]
+    if len(files) != 1:
+        return None
+    if len(estates) > 1:
+        path = os.path.join(config.state_dir, files[0], DATA_NAME)
+        room = os.statvfs(config.state_dir)
+        if room.f_bavail * room.f_frsize > COPIES_ROOM * os.path.getsize(path):
+            return None
+    return files[0]
 
 
 def open_adopted(config: Config, name: PeerName, dead: PeerName) -> Disk | None:

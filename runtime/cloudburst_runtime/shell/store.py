@@ -26,6 +26,7 @@ from cloudburst_runtime.shell.disks import (
     open_state,
     remove_state,
     take_over,
+    to_adopt,
     within_memory,
 )
 from cloudburst_runtime.shell.holding import HOLDING, as_store
@@ -76,13 +77,13 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Sequence[
     hub = Hub(directory, Hello(name, STORE_ROLE, os.getpid(), 0, os.uname().nodename))
     hub.spin_for(config.spin_us)
     as_store()
-    spare_files.put_aside()
+    spare_files.put_aside()  # afterwards: readers have the lower limit, and open the same arenas
     heir = Heir(directory, HOLDING.segments)
     HOLDING.on_release = heir.free
     files = [each for each in estates if has_state(config.state_dir, each)]
     try:
-        # If an heir has died as well before all was settled, it may have been of that file: a copy mends it.
-        adopted = open_adopted(config, name, estates[0]) if len(estates) == 1 else None
+        dead = to_adopt(config, estates)
+        adopted = None if dead is None else open_adopted(config, name, dead)
         disk = adopted or open_state(config, name)
         replica = ReplicaCore(within_memory(config), name, None if adopted is None else adopted.found)
         if disk is not None:

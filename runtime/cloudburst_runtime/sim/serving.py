@@ -236,12 +236,11 @@ def die_taking_over(world: World, name: PeerName, estates: tuple[PeerName, ...],
 
 
 def _adopted(world: World, name: PeerName, estates: tuple[PeerName, ...]) -> Recovered | None:
-    """What is on the disk of the only one of these, which becomes its heir's; None where that has to copy."""
-    if len(estates) != 1 or estates[0] not in world.disks:
+    """What is on the only disk of these stores, which becomes their heir's; None where it copies."""
+    files = [estate for estate in estates if estate in world.disks]
+    if len(files) != 1 or world.random(f"adoption/{world.lives}/{name}").random() < COPIED_SHARE:
         return None
-    if world.random(f"adoption/{world.lives}/{name}").random() < COPIED_SHARE:
-        return None
-    world.disks[name] = world.disks.pop(estates[0])
+    world.disks[name] = world.disks.pop(files[0])
     found = recover(world.disks[name].records())
     world.mutant.adopt(found, name)
     world.met["adopted"] += 1
