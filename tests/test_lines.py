@@ -23,7 +23,7 @@ from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.messages import Done, Hello, Put
-from cloudburst_runtime.shell import doorbell, lines
+from cloudburst_runtime.shell import doorbell, lines, threads
 from cloudburst_runtime.shell.roaming import Roaming
 from cloudburst_runtime.shell.spinning import Spin
 from cloudburst_runtime.shell.transport import COPIED_BYTES_MAX, Hub
@@ -436,6 +436,17 @@ def test_there_is_news_while_the_peer_has_more_than_the_socket_took(tmp_path: Pa
         assert [*got, *arrive(here, 1)][-1] == Received("c1", Done(count))
         here.collect(here.wait(0.0))
         assert not here.has_news("c1")
+
+
+def test_a_node_whose_listener_closes_last_is_not_said_to_run(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with acquainted(tmp_path) as (here, there):
+        poll = threads.new_poll
+        monkeypatch.setattr(threads, "new_poll", lambda: (here.listener.close(), poll())[1])
+        here.peers["c1"].sock.close()
+        [lost] = arrive(there, 1)
+        assert (lost.peer, lost.runs) == (NODE, False)
 
 
 def test_memory_is_shared_also_by_a_python_that_was_built_for_older_systems(

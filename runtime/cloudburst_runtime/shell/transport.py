@@ -27,7 +27,7 @@ import msgspec
 from cloudburst_runtime.effects import PeerLost, Received, Unreached
 from cloudburst_runtime.ids import NODE, PeerName, is_client, is_store
 from cloudburst_runtime.messages import Hello, Update
-from cloudburst_runtime.shell import descriptors, lines, seats, spare_files
+from cloudburst_runtime.shell import descriptors, lines, seats, spare_files, threads
 from cloudburst_runtime.shell.batch import Batch
 from cloudburst_runtime.shell.buffer import WriteBuffer, at_one_moment
 from cloudburst_runtime.shell.clock import HostClock
@@ -49,6 +49,9 @@ COPIED_BYTES_MAX = 524_288
 HANDED_MS = 500.0
 """How often to see, while there is nothing else, whether peers have taken what was handed to them, and
 whether there is a descriptor again for who wants to connect."""
+
+CLOSING_MS = 500
+"""So long may a process that ends take to close its sockets."""
 
 READABLE = int(select.POLLIN)
 
@@ -214,14 +217,21 @@ class Hub:
         self.on_peers()
 
     def _listens(self, peer: PeerName) -> bool:
-        """Whether a peer still accepts connections: the sockets of a process that ended close together."""
+        """Whether the node still accepts connections, if it is that peer: of others nobody wants to know.
+
+        The sockets of a process that ends close one by one; a connection that waits ends with its listener.
+        """
+        if peer != NODE:
+            return False
         try:
             with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
                 sock.setblocking(False)
                 sock.connect(os.path.join(self.directory, peer))
+                poll = threads.new_poll()
+                poll.register(sock, select.POLLHUP)
+                return not poll.poll(CLOSING_MS)
         except OSError:
             return False
-        return True
 
     def drop(self, connection: Connection, reason: str) -> None:
         """Close a connection; `collect` will report the loss if it was the one to its peer."""
