@@ -27,6 +27,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import fcntl
+import io
 import os
 import stat
 import struct
@@ -229,6 +230,11 @@ def opened(arena: str) -> Iterator[int]:
         os.close(fd)
 
 
+def reopened(fd: int) -> io.FileIO:
+    """The same of a file that is open for reading, and may have no name any more."""
+    return open(f"/proc/self/fd/{fd}", "r+b", buffering=0)
+
+
 def orphan(arena: str) -> None:
     """Note in a file that its writer is gone."""
     with contextlib.suppress(OSError), opened(arena) as fd:
@@ -236,8 +242,8 @@ def orphan(arena: str) -> None:
 
 
 def orphan_open(fd: int) -> None:
-    """The same of one that is open for reading, and may have no name."""
-    with contextlib.suppress(OSError), open(f"/proc/self/fd/{fd}", "r+b", buffering=0) as again:
+    """The same of one that is open here."""
+    with contextlib.suppress(OSError), reopened(fd) as again:
         write_line(again.fileno(), 0, ORPHANED)
 
 

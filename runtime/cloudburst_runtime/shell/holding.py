@@ -25,7 +25,7 @@ from typing import Any
 
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.shared import Installed, Shared, spans
-from cloudburst_runtime.shell import arena_file, backing, threads
+from cloudburst_runtime.shell import arena_file, backing, spare_files, threads
 from cloudburst_runtime.shell.brief import CALLS
 from cloudburst_runtime.shell.descriptors import is_shortage
 from cloudburst_runtime.shell.returning import Returning, prune
@@ -339,6 +339,7 @@ def as_store() -> None:
     writers that are gone, and who reads from it gets them, too. Further writers send their bytes."""
     install()
     HOLDING.arenas_max = os.sysconf("SC_OPEN_MAX") // DESCRIPTORS_PER_ARENA
+    spare_files.put_aside()  # afterwards: it raises the limit, and readers keep the lower one
 
 
 def install() -> None:

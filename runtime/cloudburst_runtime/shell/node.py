@@ -25,7 +25,7 @@ from cloudburst_runtime.ids import NODE, SUPERVISOR, Millis, is_client
 from cloudburst_runtime.messages import Hello, Pin
 from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.scheduler.events import Exited, Kill, Spawn, Stop
-from cloudburst_runtime.shell import arena_file, heap, spare_files
+from cloudburst_runtime.shell import arena_file, heap
 from cloudburst_runtime.shell.arena import Heir
 from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms, wall_us
@@ -116,7 +116,6 @@ def run_node(
     hub.adopt(supervisor, SUPERVISOR)
     hub.listen(listener)
     as_store()
-    spare_files.put_aside()  # afterwards: readers have the lower limit, and open the same arenas
     heir = Heir(directory, HOLDING.segments)
     HOLDING.on_release = heir.free
     clock = RuntimeClock(directory)

@@ -153,7 +153,7 @@ def bury(arena: str) -> None:
 
 def prune(fd: int) -> None:
     """Give back at once what nobody holds of a file that has no name any more, and is open here."""
-    with contextlib.suppress(OSError), open(f"/proc/self/fd/{fd}", "r+b", buffering=0) as again:
+    with contextlib.suppress(OSError), arena_file.reopened(fd) as again:
         for number, line in arena_file.lines(again.fileno()):
             _return_segment(again.fileno(), number, line.generation)
 

@@ -16,7 +16,7 @@ from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.errors import StorageError, StorageFull
 from cloudburst_runtime.ids import NODE, STORE_ROLE, Millis, PeerName
 from cloudburst_runtime.messages import Hello, Reported, Retire
-from cloudburst_runtime.shell import heap, spare_files
+from cloudburst_runtime.shell import heap
 from cloudburst_runtime.shell.arena import Heir
 from cloudburst_runtime.shell.disks import (
     Disk,
@@ -77,7 +77,6 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Sequence[
     hub = Hub(directory, Hello(name, STORE_ROLE, os.getpid(), 0, os.uname().nodename))
     hub.spin_for(config.spin_us)
     as_store()
-    spare_files.put_aside()  # afterwards: readers have the lower limit, and open the same arenas
     heir = Heir(directory, HOLDING.segments)
     HOLDING.on_release = heir.free
     files = [each for each in estates if has_state(config.state_dir, each)]
