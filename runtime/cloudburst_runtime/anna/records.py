@@ -267,8 +267,7 @@ class Records:
                 seen = joined(before.deps or {}, entry.deps)
                 entry = Entry(entry.generation, entry.lattice, joined(version, entry.version), seen)
             else:
-                if not self.recounted and not covers(full or entry.version, version):
-                    met = self._between(before, version, entry)
+                met = self._between(before, version, entry, full or entry.version)
                 mine = Entry(before.generation, before.lattice, version, before.deps or {})
                 theirs, entry = entry, later(mine, entry)
                 if before.generation > theirs.generation:
@@ -429,13 +428,12 @@ class Records:
 
     # ------------------------------------------------------------ history
 
-    @staticmethod
-    def _between(before: Stored, version: Vector, entry: Entry) -> Sequence[Met]:
-        """What met, if the other store had not heard of the value here, nor this one of the other's."""
+    def _between(self, before: Stored, version: Vector, entry: Entry, full: Vector) -> Sequence[Met]:
+        """What met if neither of two stores had heard of the other's value, whose version is ``full``."""
         mine, theirs = before.lattice, entry.lattice
         if mine is None or theirs is None or isinstance(mine, Cold):
             return ()
-        if before.generation != entry.generation:
+        if self.recounted or before.generation != entry.generation or covers(full, version):
             return ()
         return () if covers(version, entry.version) else meetings.between(mine, theirs)
 
