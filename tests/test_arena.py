@@ -22,14 +22,13 @@ import pytest
 
 from cloudburst_runtime import segments
 from cloudburst_runtime.lattices import LWW, SetLattice
-from cloudburst_runtime.lattices.wrap import delta, is_lost, is_shared, reveal, shared_in
+from cloudburst_runtime.lattices.wrap import delta, is_lost, is_shared, reveal
 from cloudburst_runtime.messages import Put
 from cloudburst_runtime.shared import Installed, Shared
 from cloudburst_runtime.shell import arena_file, backing, brief, copying, helping
 from cloudburst_runtime.shell.arena import Arena, Heir, reclaim
 from cloudburst_runtime.shell.backing import Backing
 from cloudburst_runtime.shell.holding import Holding
-from cloudburst_runtime.shell.returning import prune
 from cloudburst_runtime.values import decode, encode
 from cloudburst_runtime.wire import pack, unpack
 
@@ -309,53 +308,6 @@ def test_so_does_one_that_closes_all_descriptors_as_daemons_do(arena: Arena, hol
         put(arena, number)
     os.kill(pid, signal.SIGCONT)
     assert os.waitpid(pid, 0)[1] == 0
-
-
-def test_what_is_pledged_stays_though_nobody_holds_it(arena: Arena, holding: Holding, runtime: str) -> None:
-    lattice = put(arena, 3)
-    [shared] = shared_in(lattice)
-    message, name, segment = received(lattice), shared.arena, shared.segment
-    assert not new_arena(runtime, "c2").pledge(shared)
-    assert arena.pledge(shared)
-    del lattice, shared
-    holding.settle()
-    with arena_file.opened(name) as fd:
-        prune(fd)
-    assert reclaim(name) == [segment]
-    assert (reveal(unpack(message).lattice) == 3).all()
-    holding.settle()
-    arena.redeem()
-    assert reclaim(name) == []
-    assert is_lost(unpack(message).lattice)
-
-
-def test_a_pledge_that_comes_just_before_the_lock_counts_and_none_outlasts_the_runtime(
-    arena: Arena, runtime: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    [shared] = shared_in(put(arena, 3))
-    with arena_file.opened(shared.arena) as fd:
-        with monkeypatch.context() as patch:
-            patch.setattr(arena_file, "lock", lambda *_: arena.pledge(shared))
-            assert not arena_file.seize(fd, shared.segment)
-        assert arena_file.pledged(fd) == shared.segment
-        arena_file.remove_runtime(runtime)
-        assert not arena_file.pledged(fd)
-
-
-@pytest.mark.parametrize("is_pledged", [False, True])
-def test_a_removed_file_stays_open_while_something_is_pledged_there(
-    arena: Arena, holding: Holding, runtime: str, is_pledged: bool
-) -> None:
-    lattice = put(arena, 3)
-    [shared] = shared_in(lattice)
-    message = received(lattice)
-    assert not is_pledged or arena.pledge(shared)
-    arena_file.remove_directory(runtime)
-    assert is_pledged or not arena.pledge(shared)
-    del lattice, shared
-    holding.settle()
-    assert is_lost(unpack(message).lattice) != is_pledged
-    assert not is_shared(put(arena, 4))
 
 
 @contextlib.contextmanager

@@ -40,6 +40,7 @@ from tests.processes.watching import (
     alive,
     directory_of,
     eventually,
+    node_of,
     nothing_left,
     pid_of,
     processes_of,
@@ -529,7 +530,7 @@ def test_the_owner_is_told_of_a_store_that_had_to_be_killed_at_the_end(tmp_path,
     client = cb.up(executors=1, stores=2, state_dir=tmp_path / "state", preload=["hasty"])
     directory = directory_of(client)
     eventually(lambda: settled(client, "node", "s2"))
-    node = min(psutil.Process(supervisor_of(directory)).children(), key=psutil.Process.create_time).pid
+    node = node_of(directory).pid
     os.kill(node if store == "node" else pid_of(directory, store), signal.SIGSTOP)
     with pytest.warns(RuntimeWarning, match='durability="memory" may be lost'):
         cb.down()

@@ -20,6 +20,7 @@ from cloudburst_runtime.shell.transport import Hub
 from tests.processes.watching import (
     directory_of,
     eventually,
+    node_of,
     nothing_left,
     runtime,
     supervisor_of,
@@ -112,7 +113,7 @@ def test_the_death_of_the_runtime_fails_every_call_and_says_what_to_do(alone, vi
         assert one().get(LIMIT) == 1
         running, waiting = sleepy(), one(cb.ref("failures/absent"))
         supervisor = supervisor_of(directory_of(client))
-        os.kill(supervisor if victim == "supervisor" else _node_of(supervisor), signal.SIGKILL)
+        os.kill(supervisor if victim == "supervisor" else node_of(directory_of(client)).pid, signal.SIGKILL)
         for future in (running, waiting):
             with pytest.raises(
                 RuntimeUnavailable, match=rf"the runtime at {client.address} is gone.*cb\.up\(\)"
@@ -166,12 +167,6 @@ def test_executors_that_cannot_start_are_told_with_their_reason(alone):
         one = cb.function(lambda: 1, name="one")
         with pytest.raises(RuntimeUnavailable, match=r"end before they are ready.*status 70"):
             one().get(LIMIT)
-
-
-def _node_of(supervisor):
-    """The supervisor's first child."""
-    with open(f"/proc/{supervisor}/task/{supervisor}/children") as file:
-        return int(file.read().split()[0])
 
 
 def test_a_client_of_another_version_is_told_so_and_how_to_end_the_runtime(alone, monkeypatch):

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
-import os
-import signal
 from itertools import count
 
 import pytest
@@ -12,7 +9,7 @@ import pytest
 from cloudburst_runtime.anna.ring import Circle
 from cloudburst_runtime.executor import endings
 from tests.processes.elsewhere import ANYWHERE, hosts, settled
-from tests.processes.watching import PATIENCE, directory_of, eventually, pid_of, runtime
+from tests.processes.watching import PATIENCE, directory_of, eventually, pid_of, runtime, stopped
 
 pytestmark = pytest.mark.usefixtures("alone")
 
@@ -32,15 +29,6 @@ def two_stores(request, tmp_path, monkeypatch):
         far = start(client) if is_far else None
         eventually(lambda: settled(client, "node", "s2"))
         yield client, far.process.pid if far else pid_of(directory_of(client), "s2")
-
-
-@contextlib.contextmanager
-def stopped(pid):
-    os.kill(pid, signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        os.kill(pid, signal.SIGCONT)
 
 
 def at_one_store(name):

@@ -10,14 +10,16 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import numpy as np
-import psutil
 import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.client import Client
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.arena import reclaim
-from tests.processes.watching import directory_of, eventually, node_of, runtime
+from tests.processes.test_arena import pytestmark as needs_arenas
+from tests.processes.watching import directory_of, eventually, node_of, runtime, stopped
+
+pytestmark = needs_arenas
 
 LIMIT = 30.0
 
@@ -51,21 +53,11 @@ def writing(client: Client, end: str) -> Iterator[Callable[[], object]]:
         yield lambda: writer.communicate(b"\n", timeout=LIMIT)
 
 
-@contextlib.contextmanager
-def stopped(process: psutil.Process) -> Iterator[None]:
-    process.suspend()
-    try:
-        eventually(lambda: process.status() == psutil.STATUS_STOPPED)
-        yield
-    finally:
-        process.resume()
-
-
 @pytest.mark.parametrize("end", ["killed", "done"])
 def test_a_put_outlives_its_writer_though_others_want_room_before_the_store_has_it(end: str) -> None:
     with runtime(executors_min=1, executors_max=1) as client:
         directory = directory_of(client)
-        with writing(client, end) as go_on, stopped(node_of(directory)):
+        with writing(client, end) as go_on, stopped(node_of(directory).pid):
             go_on()
             for arena in arena_file.others(arena_file.directory_name(directory) + "/"):
                 reclaim(arena)
@@ -111,7 +103,7 @@ def test_a_put_is_pledged_until_the_store_has_it_wherever_it_lies(room: int | No
         for number in range(4):
             cb.put("k", np.full(30_000, number))
         cb.keys()
-        with stopped(node_of(directory)):
+        with stopped(node_of(directory).pid):
             cb.put("k", np.full(30_000, 9))
             [arena] = pledging(directory)
         assert (arena_file.SPILLED in arena) == (room is not None)
@@ -131,7 +123,7 @@ def test_a_store_closes_the_removed_file_of_a_writer_that_ended_with_a_pledge() 
     with runtime(executors_min=1, executors_max=1) as client:
         directory = directory_of(client)
         node = node_of(directory)
-        with writing(client, "killed") as go_on, stopped(node):
+        with writing(client, "killed") as go_on, stopped(node.pid):
             go_on()
             arena_file.remove_directory(directory)
         assert cb.get("k")[0] == 99

@@ -87,7 +87,21 @@ def supervisor_of(directory: str) -> int:
 
 def node_of(directory: str) -> psutil.Process:
     """The supervisor's first child."""
-    return min(psutil.Process(supervisor_of(directory)).children(), key=psutil.Process.create_time)
+    supervisor = supervisor_of(directory)
+    with open(f"/proc/{supervisor}/task/{supervisor}/children") as file:
+        return psutil.Process(int(file.read().split()[0]))
+
+
+@contextlib.contextmanager
+def stopped(pid: int) -> Iterator[None]:
+    """A process stands still within the block."""
+    process = psutil.Process(pid)
+    process.suspend()
+    try:
+        eventually(lambda: process.status() == psutil.STATUS_STOPPED)
+        yield
+    finally:
+        process.resume()
 
 
 def pid_of(directory: str, name: str) -> int:
