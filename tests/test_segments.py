@@ -104,6 +104,21 @@ def test_a_key_that_is_replaced_over_and_over_takes_two_segments(pool: Pool, wor
     assert used == {1, 2}
 
 
+@pytest.mark.parametrize("late", [1, 2, 3])
+def test_a_replaced_key_finds_its_segment_at_once_though_the_store_is_behind(
+    pool: Pool, world: World, late: int
+) -> None:
+    """Each was made old just before it came free, for ever: up to five locks were tried for each put."""
+    replaced: list[int | None] = []
+    for _ in range(2):
+        world.tried.clear()
+        for _ in range(100):
+            replaced.append(put(pool, world, 100_000))
+            if len(replaced) > late:
+                world.held.discard(replaced.pop(0) or 0)
+    assert (len(world.tried), pool.count) == (100, late + 1)
+
+
 def test_only_a_few_are_tried_in_turn(pool: Pool, world: World) -> None:
     for _ in range(10):
         put(pool, world, 100_000)

@@ -5,7 +5,7 @@ Law: this file decides and touches no memory; what it needs to know or to have d
 An arena is a file in shared memory, written by one process and cut into segments, each of a size that is a
 power of two. A segment that was given out is never announced to be free: it is *recycled*, which succeeds
 only if nobody holds it any more. Most values are either replaced soon or kept for long, so segments are
-*young* until they were once tried in vain, and *old* from then on; the young are tried first, so that values
+*young* until they were tried in vain, and *old* from then on; the young are tried first, so that values
 which stay do not stand before those which come and go. Old ones are tried in turn, a few for each segment
 that was taken since, and all that are free are young again: so garbage is bounded by what is held, in
 whatever order that comes and goes. When the arena is full, what is free but of another size is discarded, so
@@ -158,12 +158,17 @@ class Pool:
         young = self._young.setdefault(size, deque())
         old = self._old.setdefault(size, deque())
         self._looks[size] = min(self._looks.get(size, 0) + OLD_LOOKS, len(old) + OLD_LOOKS)
-        for _ in range(min(LOOKS_MAX, len(young))):
+        held: list[Segment] = []
+        while young and len(held) < LOOKS_MAX:
             segment = young.popleft()
             if self._owner.recycle(segment):
+                old += held
                 return segment
-            old.append(segment)
-        return self._search(size, old)
+            held.append(segment)
+        found = self._search(size, old)
+        # If the few young are held while an old one is free, they are only on their way, and come free next.
+        (young if found is not None and len(held) < LOOKS_MAX else old).extend(held)
+        return found
 
     def _search(self, size: int, old: deque[Segment]) -> Segment | None:
         """Try old segments: the first that is free is taken, the others are young again."""
