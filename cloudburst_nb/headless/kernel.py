@@ -27,6 +27,7 @@ from jupyter_client.manager import AsyncKernelManager
 from nbclient import NotebookClient
 
 from cloudburst_nb import overrides
+from cloudburst_runtime.launch.children import signal_name
 
 from . import private, streams
 from .errors import UsageError
@@ -208,7 +209,7 @@ class Kernel:
         if code >= 0:
             return f"its process ended with exit status {code}"
         hint = " (as when memory runs out)" if code == -signal.SIGKILL else ""
-        return f"its process was ended by {signal.Signals(-code).name}{hint}"
+        return f"its process was ended by {signal_name(-code)}{hint}"
 
     async def execute(self, index: int) -> None:
         """Execute the cell at ``index``; outputs land in it. Raises what nbclient raises."""

@@ -152,6 +152,11 @@ def test_a_runtime_goes_on_where_no_other_gateway_can_be_started(failing, alone,
     eventually(lambda: set(processes_of(directory_of(client))) == before - {gateway})
     assert log.read_text().count("the gateway has ended") == 1
     assert same(2).get(timeout=PATIENCE) == 2
+    (tmp_path / "now").unlink()
+    eventually(lambda: "another listens" in log.read_text())
+    with cb.connect(client.key_file) as far:
+        assert far.keys() == []
+    client.down()
 
 
 # ---------------------------------------------------------------- where it cannot listen

@@ -11,7 +11,7 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.client import Client
-from cloudburst_nb.errors import RuntimeUnavailable
+from cloudburst_nb.errors import ExecutorLost, RuntimeUnavailable
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.launch.local import start
 from cloudburst_runtime.messages import Hello, Keys
@@ -245,6 +245,32 @@ def test_a_runtime_goes_on_when_no_further_executor_can_be_forked(alone, tmp_pat
         one = cb.function(lambda: 1, name="one")()
         assert one.get(LIMIT) == 1
         assert one.executor == "e4"
+
+
+def test_functions_run_their_calls_themselves_when_no_further_executor_can_be_forked(
+    alone, tmp_path, monkeypatch
+):
+    (tmp_path / "few_forks.py").write_text(FORKS.format(forks="[True] * 2 + [False] * 100_000"))
+    monkeypatch.syspath_prepend(tmp_path)
+    with cb.up(executors=2, preload=["few_forks"]):
+        deep = cb.function(lambda n: n and 1 + cb.get_function("deep")(n - 1).get(), name="deep")
+        assert deep(8).get(LIMIT) == 8
+
+
+def test_a_runtime_that_cannot_fork_its_gateway_says_why(alone, tmp_path, monkeypatch):
+    (tmp_path / "numpy.py").write_text(FORKS.format(forks=[True, False]))
+    monkeypatch.syspath_prepend(tmp_path)
+    with pytest.raises(RuntimeUnavailable, match=r"did not start: no process can be started.*ulimit -u"):
+        cb.up(executors=1, listen="tcp://127.0.0.1:0")
+
+
+def test_a_runtime_outlives_an_executor_that_a_nameless_signal_has_ended(alone):
+    with cb.up(executors=1):
+        cb.put("k", 1)
+        number = signal.SIGRTMIN + 3
+        with pytest.raises(ExecutorLost, match=f"killed by signal {number}"):
+            cb.function(lambda: signal.raise_signal(number), name="end", retries=0)().get(LIMIT)
+        assert cb.get("k") == 1
 
 
 def test_a_runtime_that_cannot_fork_at_all_says_why(alone, tmp_path, monkeypatch):

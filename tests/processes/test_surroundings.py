@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -147,3 +148,42 @@ def test_a_runtime_whose_directory_was_removed_says_so_when_it_needs_an_executor
     cb.down()
     cb.up(executors=1)
     assert cb.function(lambda: 2, name="two")().get(PATIENCE) == 2
+
+
+@pytest.mark.usefixtures("alone")
+def test_executors_hear_signals_that_their_starter_has_blocked():
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1, signal.SIGTERM])
+    try:
+        cb.up(executors=1)
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+    blocked = cb.function(lambda: signal.pthread_sigmask(signal.SIG_BLOCK, []), name="blocked")
+    assert blocked().get(PATIENCE) == set()
+
+
+def test_it_works_though_a_preloaded_module_exits(tmp_path):
+    (tmp_path / "needy.py").write_text("raise SystemExit('no GPU found')")
+    works(tmp_path, options="preload=['needy']")
+
+
+FILLING = """
+value = os.urandom(30_000)
+try:
+    for key in range(40_000):
+        cb.put(str(key), value)
+except cb.errors.StorageError as error:
+    assert {said!r} in str(error), error
+else:
+    raise AssertionError("all was taken")
+assert cb.get("0") == cb.get(str(key - 1)) == value
+"""
+
+
+def test_a_store_with_few_addresses_refuses_puts_and_keeps_its_keys(tmp_path):
+    before = "import resource; resource.setrlimit(resource.RLIMIT_AS, (800 << 20, -1))"
+    works(tmp_path, before=before, options="executors=1", after=FILLING.format(said="ulimit -v"))
+
+
+def test_so_does_one_that_cannot_import_what_it_spills_with(tmp_path):
+    (tmp_path / "lmdb.py").write_text("raise ImportError('uninstalled')")
+    works(tmp_path, options="store_memory=8 << 20", after=FILLING.format(said="uninstalled"))

@@ -16,7 +16,7 @@ from cloudburst_nb.errors import CallTimeout
 from cloudburst_nb.records.errors import RecordError
 from cloudburst_runtime.seconds import SECONDS_MAX
 from cloudburst_runtime.shell.client import ClientShell
-from tests.processes.watching import directory_of, eventually, runtime
+from tests.processes.watching import Script, directory_of, eventually, runtime
 
 LIMIT = 60.0
 
@@ -172,3 +172,31 @@ def test_a_step_has_its_whole_time_whatever_those_before_and_after_it_take(fusin
     future = fusing.dag("pipe", before >> work_of(fusing) >> after)(0)
     assert future.get(LIMIT)
     assert future._result.steps[0].laps is not None
+
+
+def test_a_wait_that_stood_still_past_its_end_finds_what_has_come_meanwhile(alone, tmp_path):
+    """As after ^Z and ``fg``: the system's wait ends without another look."""
+    text = f"""
+        import os, signal, time
+        import cloudburst_nb as cb
+
+        @cb.function
+        def held(gate):
+            while not os.path.exists(gate):
+                time.sleep(0.01)
+            os.rmdir(gate)
+            return "done"
+
+        def stand_still(*_):
+            os.mkdir(gate)
+            while os.path.exists(gate):
+                time.sleep(0.01)
+            time.sleep(2)
+
+        future = held(gate := {str(tmp_path / "gate")!r})
+        signal.signal(signal.SIGALRM, stand_still)
+        signal.setitimer(signal.ITIMER_REAL, 0.5)
+        print(future.get(timeout=1))
+        """
+    with Script(text) as script:
+        assert script.end() == "done\n", script.errors

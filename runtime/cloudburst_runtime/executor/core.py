@@ -146,7 +146,7 @@ class ExecutorCore:
     peers
         Those that there are connections with.
     can_reach
-        Whether there is one with a peer, or a descriptor to make it: user code may have taken all.
+        Whether there is one with a peer, or can be: user code may have taken all descriptors.
     """
 
     def __init__(

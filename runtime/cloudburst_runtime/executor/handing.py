@@ -36,7 +36,7 @@ class Handing:
     is_light
         Which steps may go `along` with a source.
     can_reach
-        Whether there is a connection with a peer, or a descriptor to make it.
+        Whether there is a connection with a peer, or can be.
     seen
         The executor's latest stamp, and the floor of its cache.
     """

@@ -51,12 +51,23 @@ def kill_group(pid: int) -> None:
         os.killpg(pid, signal.SIGKILL)
 
 
+def signal_name(number: int) -> str:
+    """What a signal is called; most real-time ones have only their number.
+
+    Examples
+    --------
+    >>> signal_name(9), signal_name(37)
+    ('SIGKILL', 'signal 37')
+    """
+    return next((each.name for each in signal.Signals if each == number), f"signal {number}")
+
+
 def describe(status: int) -> str:
     """Why a process ended, in words."""
     if os.WIFSIGNALED(status):
         number = os.WTERMSIG(status)
         hint = "; the system may have run out of memory" if number == signal.SIGKILL else ""
-        return f"killed by {signal.Signals(number).name}{hint}"
+        return f"killed by {signal_name(number)}{hint}"
     code = os.waitstatus_to_exitcode(status)
     if code == EXIT_MEMORY:
         return OUT_OF_MEMORY
@@ -103,10 +114,9 @@ def run_child(body: Callable[[], object]) -> NoReturn:
         try:
             body()
             status = 0
-        except MemoryError:
-            status = EXIT_MEMORY
-            raise
-        except BaseException:
+        except BaseException as error:
+            if isinstance(error, MemoryError):
+                status = EXIT_MEMORY
             os.write(log, traceback.format_exc().encode(errors="replace"))
     finally:
         os._exit(status)

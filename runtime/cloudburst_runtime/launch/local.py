@@ -329,7 +329,8 @@ def sweep(base: str) -> None:
     """Remove what dead runtimes have left."""
     for name in os.listdir(base):
         directory = os.path.join(base, name)
-        if not _is_alive(directory) and not _is_starting(directory):
+        # It may be kept without its lock: cleaners of `/tmp` remove old files, and leave sockets.
+        if not (_is_alive(directory) or _is_starting(directory) or arena_file.is_kept(directory)):
             arena_file.remove_runtime(directory)
     arena_file.sweep()
 

@@ -56,12 +56,13 @@ from cloudburst_runtime.shell.names import (
     CONFIG_NAME,
     LOCK_NAME,
     NO_ROOM_STATUS,
+    REMOVED,
     UNSAVED_MARK,
     UNSAVED_STATUS,
 )
 from cloudburst_runtime.shell.node import run_node
 from cloudburst_runtime.shell.slate import Slate
-from cloudburst_runtime.shell.threads import NoThread, fork_unwarned
+from cloudburst_runtime.shell.threads import LIMITS, NoThread, fork_unwarned
 from cloudburst_runtime.shell.ticket import LISTENING
 from cloudburst_runtime.shell.transport import Hub, bind
 from cloudburst_runtime.steady import monotonic
@@ -84,10 +85,12 @@ SEE_OUT_MILLISECONDS_MAX = 1_000
 SAVE_MILLISECONDS_MAX = 4_000
 """How long the node may take to write what it has, and then the other stores: all that is less than
 `local.LocalRuntime.stop` waits before it kills."""
-REMOVED = "the runtime's directory {} has been removed, with its sockets: call cb.down() and cb.up()"
 GATEWAY_SECONDS_MAX = 60.0
 GATEWAYS_MAX = 100
 """So many are forked, one after the other: what ends each of them at once is not to go on for ever."""
+GATEWAY_PAUSE_MS, GATEWAY_PAUSES = 1_000.0, 10
+"""Before another is tried, if one did not come to listen: so long for each so far, and so many times as long
+as it took, for nothing else is served meanwhile."""
 
 
 class Supervisor:
@@ -130,6 +133,7 @@ class Supervisor:
         self.ceiling = Ceiling(config) if config.executor_memory_bytes else None
         self.undemanded = config.preload_on_demand
         self.gateways_left = GATEWAYS_MAX if config.listen else 0
+        self.gateway_due = 0.0
         self.hub = Hub(directory, Hello(SUPERVISOR, SUPERVISOR, os.getpid()))
         self.wakeup_r, self.wakeup_w = os.pipe()
         os.set_blocking(self.wakeup_w, False)
@@ -169,7 +173,11 @@ class Supervisor:
         stores, state = FOR_STORES if config.stores_max > 1 else (), FOR_STATE if config.state_dir else ()
         _preload((*PRELOADED, *stores, *state))
         self._start_node()
-        if config.listen and (trouble := self._start_gateway()) is not None:
+        try:
+            trouble = self._start_gateway() if config.listen else None
+        except OSError as error:
+            trouble = unforked(error)
+        if trouble is not None:
             self._refuse(trouble)
         self._report_ready()
         if config.preload:
@@ -212,8 +220,12 @@ class Supervisor:
         """Wait until it listens, for whoever starts a runtime may ask at once where; else say why not."""
         self.gateways_left -= 1
         mine, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
-        pid = self._fork(GATEWAY, lambda: self._run_gateway(theirs, mine))
-        theirs.close()
+        with theirs:
+            try:
+                pid = self._fork(GATEWAY, lambda: self._run_gateway(theirs, mine))
+            except OSError:
+                mine.close()
+                raise
         mine.settimeout(GATEWAY_SECONDS_MAX)  # what was preloaded may have had a thread amid a lock
         try:
             with mine.makefile() as lines:
@@ -223,22 +235,35 @@ class Supervisor:
             said = f"the gateway did not listen within {GATEWAY_SECONDS_MAX:g} s"
         if said != LISTENING:
             mine.close()
-            return said
+            return said or f"its gateway ended before it listened; perhaps {LIMITS}"
         self.hub.adopt(mine, GATEWAY)
         return None
 
-    def _replace_gateway(self) -> None:
-        """Only once it is reaped: the node hears that its stores have ended before any other can enlist."""
-        if self.gateways_left and GATEWAY not in self.pids:
-            try:
-                trouble = self._start_gateway()
-            except OSError as error:  # no memory, no more processes: what is on this host goes on
-                trouble = str(error)
-            if trouble is not None:
-                self.gateways_left = 0
-            outcome = "another listens" if trouble is None else f"there is no other: {trouble.strip()}"
+    def _replace_gateway(self) -> float:
+        """Only once it is reaped: the node hears that its stores have ended before any other can enlist.
+
+        Returns in how many milliseconds that is due again.
+        """
+        if not self.gateways_left or GATEWAY in self.pids:
+            return inf
+        if (began := now_ms()) < self.gateway_due:
+            return self.gateway_due - began
+        try:
+            trouble = self._start_gateway()
+        except OSError as error:  # what is on this host goes on
+            trouble = str(error)
+        outcome = "another listens" if trouble is None else f"there is no other for now: {trouble.strip()}"
+        if trouble is None or not self.gateway_due:
             with contextlib.suppress(OSError):
                 os.write(2, f"the gateway has ended, and {outcome}\n".encode())
+        if trouble is None:
+            self.gateway_due = 0.0
+            return inf
+        pause_ms = GATEWAY_PAUSE_MS * (GATEWAYS_MAX - self.gateways_left) + GATEWAY_PAUSES * (
+            now_ms() - began
+        )
+        self.gateway_due = now_ms() + pause_ms
+        return pause_ms
 
     def _run_gateway(self, supervisor: socket.socket, other_end: socket.socket) -> NoReturn:
         from cloudburst_runtime.shell.gateway import run_gateway  # ZeroMQ: nobody else pays for it
@@ -264,8 +289,7 @@ class Supervisor:
             self._reap()
             if to_end:
                 return
-            self._replace_gateway()
-            wait_ms = min(self._watch_memory(), self._watch_time())
+            wait_ms = min(self._replace_gateway(), self._watch_memory(), self._watch_time())
             for event in self.hub.collect(self.hub.wait(None if wait_ms == inf else wait_ms)):
                 if not self._handle(event):
                     return
@@ -333,7 +357,7 @@ class Supervisor:
     def _spawn(self, message: Spawn) -> None:
         """One that there is no process for has ended before it was ready: all others go on."""
         name = message.name
-        if not os.path.isdir(self.directory):
+        if self.hub.is_removed():
             self.hub.send(NODE, Exited(name, REMOVED.format(self.directory), None))
             return
         try:
@@ -501,7 +525,7 @@ def _preload(modules: Iterable[str]) -> None:
     for name in modules:
         try:
             importlib.import_module(name)
-        except Exception:  # a preload that fails must not end the runtime: calls that need it will say so
+        except (Exception, SystemExit):  # that must not end the runtime: calls that need it will say so
             traceback.print_exc()
     sharing.prepare()
 
@@ -517,5 +541,6 @@ def main() -> NoReturn:
     """Its arguments are ``DIRECTORY DESCRIPTOR owned|detached``; what it prints goes to the log."""
     directory, starter, mode = sys.argv[1:4]
     signal.signal(signal.SIGINT, signal.SIG_IGN)
+    signal.pthread_sigmask(signal.SIG_SETMASK, ())  # our starter's would keep cancels from all executors
     adopt_orphans()
     Supervisor(directory, mode == "owned", int(starter)).run()

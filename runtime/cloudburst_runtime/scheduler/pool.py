@@ -343,16 +343,20 @@ class Pool:
 
     # ------------------------------------------------------------ load
 
+    def most(self) -> int:
+        """How many there can be: while starts fail, as at a limit on processes, no more than there are."""
+        return max(1, len(self.ready())) if len(self._failures) > RETRIES_MAX else self.maximum
+
     def all_waited_at(self) -> Millis | None:
         """If there may be no more, and each was last seen to wait for calls: the earliest such time."""
         ready = self.ready()
         times = [e.waited_at for e in ready if e.waited_at is not None]
-        return min(times) if len(times) == len(ready) >= self.maximum else None
+        return min(times) if len(times) == len(ready) >= self.most() else None
 
     def is_exhausted(self) -> bool:
         """Whether there may be no more, and each runs a function that waits for calls."""
         ready = self.ready()
-        return len(ready) >= self.maximum and all(map(self.waits_for_calls, ready))
+        return len(ready) >= self.most() and all(map(self.waits_for_calls, ready))
 
     def waits_for_calls(self, executor: Executor) -> bool:
         """Whether the function that it runs does, as far as that is known."""

@@ -68,12 +68,13 @@ class Shedding:
         to be known.
         """
         soon = 2 * self._pool.config.pressure_after_ms
+        is_full = len(self._pool.executors) >= self._pool.most()
         free = [
             e
             for e in self._pool.ready()
             if bool(e.doing) == held
             if e.avoided_until is None and (e.given_at is None or now - e.given_at >= soon)
-            if len(self._pool.executors) >= self._pool.maximum or not self._pool.is_calling(e.name)
+            if is_full or not self._pool.is_calling(e.name)
             if not self._pool.is_overdue(e.name, now)
         ]
         return sorted(free, key=lambda e: (e.regular, e.given_at is not None))

@@ -66,20 +66,22 @@ class StandstillWatch:
         return [Send(client, Standstill(len(executors), running, waiting)) for client in clients]
 
 
-def words(told: Standstill) -> str:
-    """What is said of it in a notebook.
+def words(told: Standstill, maximum: int) -> str:
+    """What is said of it in a notebook whose runtime may have so many executors.
 
     Examples
     --------
-    >>> words(Standstill(2, ["outer"], ["inner"]))[:81]
+    >>> words(Standstill(2, ["outer"], ["inner"]), 2)[:81]
     "nothing goes on: each of the 2 executors runs a function that waits for calls ('o"
     """
     running, waiting = (", ".join(map(repr, names)) for names in (told.running, told.waiting))
     count = told.executors
     each = "the only executor" if count == 1 else f"each of the {count} executors"
+    remedy = f"allow more executors: cb.down(), then cb.up(executors=({count}, {4 * count}))"
+    if count < maximum:
+        remedy = "see why no further executor starts: `ulimit -u`, a container's pids.max, or memory"
     return (
         f"nothing goes on: {each} runs a function that waits for calls ({running}), and calls of {waiting} "
         f"wait for an executor. They cannot run these themselves, as with a timeout, async def, threads "
-        f"or an instance that calls itself. Cancel some, or allow more executors: "
-        f"cb.down(), then cb.up(executors=({count}, {4 * count}))"
+        f"or an instance that calls itself. Cancel some, or {remedy}"
     )

@@ -145,19 +145,21 @@ def sweep() -> None:
 
 def _is_abandoned(path: str) -> bool:
     try:
-        return not os.path.exists(os.readlink(os.path.join(path, LINK))) and not _is_kept(path)
+        return not os.path.exists(os.readlink(os.path.join(path, LINK))) and not is_kept(path)
     except OSError:
         return time.time() - os.lstat(path).st_mtime > ABANDONED_SECONDS
 
 
-def _is_kept(path: str) -> bool:
-    fd = os.open(path, os.O_RDONLY)
+def is_kept(directory: str) -> bool:
+    """Whether somebody has it from `keep`."""
     try:
-        fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return True
-    finally:
-        os.close(fd)
+        fd = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        finally:
+            os.close(fd)
+    except OSError as error:
+        return isinstance(error, BlockingIOError)
     return False
 
 

@@ -427,7 +427,10 @@ class ClientShell:
             return done()
         now = self._handoff.waited_at = now_ms()
         deadline = None if timeout is None else now + timeout * 1000
-        return self.loop.wait(done, deadline) if self.waits is None else self.waits.wait(done, deadline, of)
+        is_done = (
+            self.loop.wait(done, deadline) if self.waits is None else self.waits.wait(done, deadline, of)
+        )
+        return is_done or self.loop.wait_on(done, deadline)
 
     def turn_is_due(self) -> bool:
         """Whether an event loop should turn for the sake of others, after what was awaited had come at once.
@@ -492,7 +495,7 @@ class ClientShell:
     def _warn(self, effect: Stuck) -> None:
         """Tell who sits at a notebook; a function has nobody to read it."""
         if not inplace.home:
-            text = words(effect.standstill)
+            text = words(effect.standstill, self.core.config.executors_max)
             self.loop.afterwards.append(lambda: warnings.warn_explicit(text, RuntimeWarning, "cloudburst", 1))
 
     # ------------------------------------------------------------ the end

@@ -323,10 +323,18 @@ def _read(disk: Disk, place: bytes) -> Stored | None:
 
 
 def open_scratch(directory: str, config: Config, name: PeerName) -> Storage:
-    """A disk for what does not fit into memory, in the runtime's own directory."""
-    from cloudburst_runtime.shell.storage import LmdbStorage
+    """A disk for what does not fit into memory, in the runtime's own directory.
 
+    Raises
+    ------
+    StorageError
+        If there can be none; the package may have been uninstalled by now.
+    """
     spare_files.make_room()
+    try:
+        from cloudburst_runtime.shell.storage import LmdbStorage
+    except (ImportError, OSError) as error:
+        raise StorageError(f"the store's memory is full, and it cannot go on to disk: {error}") from error
     return LmdbStorage(os.path.join(directory, SCRATCH_NAME, name), config.disk_bytes_max, sync=False)
 
 
@@ -334,4 +342,4 @@ def within_memory(config: Config) -> Config:
     """The configuration with a limit on memory in it."""
     if config.memory_bytes_max is not None:
         return config
-    return msgspec.structs.replace(config, memory_bytes_max=int(MEMORY_SHARE * memory.total()))
+    return msgspec.structs.replace(config, memory_bytes_max=int(MEMORY_SHARE * memory.allowed()))

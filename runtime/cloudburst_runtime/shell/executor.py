@@ -254,6 +254,7 @@ class ExecutorProcess:
         signal.signal(signal.SIGINT, lambda *_: None)  # to be ignored would pass on to subprocesses
         self._precedence.install()
         os.register_at_fork(after_in_child=self._after_fork)
+        self.hub.on_removed = self._give_up
         self.hub.listen()
         self.loop.start()
         self.loop.start_background("cloudburst-executor")
@@ -413,7 +414,14 @@ class ExecutorProcess:
             self.loop.announce(peer)
 
     def _can_reach(self, peer: PeerName) -> bool:
-        return peer in self.hub.peers or not descriptors.shortage(descriptors.TO_SPARE)
+        return peer in self.hub.peers or not (
+            descriptors.shortage(descriptors.TO_SPARE) or self.hub.is_removed()
+        )
+
+    def _give_up(self, why: str) -> NoReturn:
+        """A message for a peer that is well would be lost, and its call would never end."""
+        self._slate.give_up(why)
+        os._exit(1)
 
     def _dropped(self) -> list[FunctionKey]:
         with self.loop.lock:

@@ -40,6 +40,9 @@ from cloudburst_runtime.wire import UNENCODABLE
 REPORT_MS = 100.0
 """How often the background thread reports of user code that still runs."""
 
+STOOD_MS = 500.0
+"""No wait ends so late in a process that runs."""
+
 DOZES_MS = 0.1
 """A peer that has answered no longer ago is up at once: rung before a message is made, it would find nothing,
 and be asleep again when that comes."""
@@ -462,6 +465,14 @@ class Loop:
         finally:
             if guard is not None:
                 guard.end()
+
+    def wait_on(self, done: Callable[[], bool], deadline: float | None) -> bool:
+        """After a `wait` in vain: a little longer, if it ended so late that this process has stood still.
+
+        It has not looked since; and after ^Z or ``docker pause`` those who answer may have stood, too.
+        """
+        now = now_ms()
+        return deadline is not None and now > deadline + STOOD_MS and self.wait(done, now + STOOD_MS)
 
     def _guard(self) -> Interrupts | None:
         """Begin a section that interrupts do not cut; None if this thread is not interrupted."""

@@ -49,6 +49,21 @@ def total() -> int:
     return _measured()[0]
 
 
+def allowed() -> int:
+    """How many bytes this process may have: `total`, or less by ``ulimit -v`` or ``ulimit -d``."""
+    return min(total(), addresses(), _limit(resource.RLIMIT_DATA))
+
+
+def addresses() -> int:
+    """How many bytes this process may map."""
+    return _limit(resource.RLIMIT_AS)
+
+
+def _limit(kind: int) -> int:
+    limit = resource.getrlimit(kind)[0]
+    return UNLIMITED if limit == resource.RLIM_INFINITY else limit
+
+
 def available() -> int:
     """How many bytes more can be had now."""
     return _measured()[1]
@@ -84,7 +99,7 @@ def check(nbytes: int) -> None:
 
 def _is_allowed(nbytes: int) -> bool:
     """Whether this process may take so much more. To pack a message without it may crash the process."""
-    if resource.getrlimit(resource.RLIMIT_DATA)[0] != resource.RLIM_INFINITY:
+    if _limit(resource.RLIMIT_DATA) < UNLIMITED:
         try:
             bytes(nbytes)  # what is large is not written to
         except MemoryError:

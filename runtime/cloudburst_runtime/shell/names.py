@@ -20,5 +20,7 @@ UNSAVED_MARK = " unsaved"
 NO_ROOM_STATUS = 4
 """What a store exits with that found no room to begin, and leaves no file."""
 
+REMOVED = "the runtime's directory {} has been removed, with its sockets: call cb.down() and cb.up()"
+
 SCHEME = "unix:"
 """Before the directory: the address of a runtime on this host."""

@@ -9,12 +9,13 @@ import os
 
 import msgspec
 
+from cloudburst_runtime import inplace
 from cloudburst_runtime.config import PYTHON, Config, from_json
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.messages import Hello
 from cloudburst_runtime.shell import arena_file
-from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, SCHEME
+from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, REMOVED, SCHEME
 from cloudburst_runtime.shell.repeats import Once, Section
 from cloudburst_runtime.shell.roaming import CLIENT_TURNS_MAX
 from cloudburst_runtime.shell.ticket import Ticket
@@ -49,6 +50,8 @@ def _near(directory: str, hello: Hello) -> tuple[Hub, Config]:
     hub = Hub(directory, hello)
     if hub.connect(NODE) is None:
         hub.close()
+        if directory == inplace.home and not os.path.exists(os.path.join(directory, NODE)):
+            raise RuntimeUnavailable(REMOVED.format(directory))  # this is one of its functions
         raise RuntimeUnavailable(f"no runtime answers at {SCHEME}{directory}: start one with cb.up()")
     try:
         config = _read_config(directory)

@@ -28,12 +28,14 @@ import lmdb
 
 from cloudburst_runtime.anna.logs import Leeway, Packed
 from cloudburst_runtime.errors import StorageError, StorageFull
-from cloudburst_runtime.shell import pages, reserve
+from cloudburst_runtime.shell import memory, pages, reserve
 from cloudburst_runtime.shell.names import DATA_NAME
 
 NEW_NAME, LOCK_NAME, ASIDE_PREFIX = "new.mdb", "cloudburst-nb.lock", "damaged-"
 MAP_BYTES_MIN = 1 << 30
 """The file may become so large before the map, which only takes addresses, must grow."""
+MAP_ONE_IN = 16
+"""But at first it takes no more of the addresses that there are."""
 PAGE_BYTES = 4096
 PID_BYTES_MAX = 20
 SLACK_BYTES = 1 << 22
@@ -109,7 +111,7 @@ class LmdbStorage:
         limit = self._bytes_max + SLACK_BYTES if self._bytes_max is not None else 0
         return lmdb.open(
             path,
-            map_size=max(limit or MAP_BYTES_MIN, 2 * size),
+            map_size=max(limit or min(MAP_BYTES_MIN, memory.addresses() // MAP_ONE_IN), 2 * size),
             subdir=False,
             mode=0o600,
             sync=self._sync,
@@ -163,7 +165,7 @@ class LmdbStorage:
             except lmdb.MapFullError:
                 if bytes_max is not None:
                     raise self._full(f"it may have {bytes_max} bytes") from None
-                self._env.set_mapsize(2 * self._env.info()["map_size"])
+                self._grow_map()
             except lmdb.Error as error:
                 if self._is_full(error, changes):
                     raise self._full(str(error)) from error
@@ -171,6 +173,15 @@ class LmdbStorage:
         if self.is_overdrawn or leeway is not Leeway.NONE:
             is_over_limit = self._bytes_max is not None and used > self._bytes_max
             self.is_overdrawn = is_over_limit or not reserve.is_left_by(used, self._path)
+
+    def _grow_map(self) -> None:
+        """LMDB lets go of the map before it asks for a larger one: were that refused, all would be gone."""
+        size = self._env.info()["map_size"]
+        try:
+            mmap.mmap(-1, 2 * size, mmap.MAP_PRIVATE, prot=0).close()  # and as much for all else
+        except OSError:
+            raise self._full("the store may map no more (ulimit -v)") from None
+        self._env.set_mapsize(2 * size)
 
     def _commit(self, changes: Packed, bytes_max: int | None, leeway: Leeway) -> int:
         """Write one transaction; how many bytes the pages of the records have then."""
@@ -240,8 +251,8 @@ class LmdbStorage:
             return
         with (
             open(self._path, "rb") as file,
-            mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as memory,
-            memoryview(memory) as view,
+            mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as mapping,
+            memoryview(mapping) as view,
         ):
             found = pages.read(view)
             try:

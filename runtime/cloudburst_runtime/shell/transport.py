@@ -32,7 +32,7 @@ from cloudburst_runtime.shell.batch import Batch
 from cloudburst_runtime.shell.buffer import WriteBuffer, at_one_moment
 from cloudburst_runtime.shell.clock import HostClock
 from cloudburst_runtime.shell.connection import Connection, frame, length_bytes
-from cloudburst_runtime.shell.names import LAGGING_SUFFIX
+from cloudburst_runtime.shell.names import LAGGING_SUFFIX, REMOVED
 from cloudburst_runtime.shell.poller import NO_SEAT, Poller
 from cloudburst_runtime.shell.spinning import Spin
 from cloudburst_runtime.wire import pack
@@ -81,8 +81,11 @@ class Hub:
         """For `collect` to report: losses, and the last words of those that a write has found gone."""
         self._refusing: set[PeerName] = set()
         self.tells_unreached = False
-        """Whether a connection that there is no descriptor for is an event (`Unreached`), not an OSError."""
-        self._unreached: dict[PeerName, None] = {}
+        """Whether a connection that there is no descriptor for is an event (`Unreached`), not an OSError; and
+        one that there is no directory for, not the loss of its peer."""
+        self._unreached: dict[PeerName, str] = {}
+        self.on_removed: Callable[[str], None] = lambda why: None
+        """Called when a connection cannot be made because the directory `is_removed`."""
         self._batch: Batch[Connection] | None = None
         self._poller = Poller()
         self._seat = seats.NONE  # that this process names
@@ -153,6 +156,9 @@ class Hub:
             sock.connect(os.path.join(self.directory, peer))
         except OSError:
             sock.close()
+            if not is_client(peer) and self.is_removed():
+                self.on_removed(why := REMOVED.format(self.directory))
+                self._note_unreached(peer, why)
             return None
         connection = Connection(sock, peer)
         is_short = self.tells_unreached and descriptors.shortage(descriptors.TO_SPARE)
@@ -174,10 +180,18 @@ class Hub:
         except OSError as error:
             if not (self.tells_unreached and descriptors.is_shortage(error)):
                 raise
-        if not self._unreached:
-            self.wake()
-        self._unreached[peer] = None
+        self._note_unreached(peer, descriptors.ADVICE)
         return None
+
+    def is_removed(self) -> bool:
+        """Whether the runtime goes on without its sockets' names: somebody has tidied ``/tmp``."""
+        return NODE in self.peers and not os.path.exists(os.path.join(self.directory, NODE))
+
+    def _note_unreached(self, peer: PeerName, why: str) -> None:
+        if self.tells_unreached:
+            if not self._unreached:
+                self.wake()
+            self._unreached[peer] = why
 
     def _still_unreached(self) -> list[Unreached]:
         """Of a shortage that is over nobody is told, as later calls would suffer: a message was lost."""
@@ -185,7 +199,7 @@ class Hub:
         for peer in tried:
             self.connect(peer)
         still, self._unreached = self._unreached, {}
-        return [Unreached(peer, descriptors.ADVICE, tuple(self.peers)) for peer in still]
+        return [Unreached(peer, why, tuple(self.peers)) for peer, why in still.items()]
 
     def _add(self, connection: Connection) -> None:
         connection.sock.setblocking(False)
