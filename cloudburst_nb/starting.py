@@ -130,7 +130,7 @@ def up(
         For that, each put writes a set or map of up to 256 KB to ``state_dir`` whole; with 1, what it adds.
     store_memory
         Bytes of values that the store keeps in memory; the others are on disk alone until they are asked for.
-        By default half of the machine's memory.
+        By default half of the machine's memory, or of what ``ulimit`` allows a process.
     disk_limit
         How many bytes a store may take on disk; beyond, a put raises `StorageFull`. What it is handed by
         another store, when there are fewer, or when a runtime begins with what several have left, it keeps

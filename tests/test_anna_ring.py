@@ -26,6 +26,18 @@ def test_who_joins_or_leaves_moves_nobody_else(names: list[str], arc: int) -> No
     assert tuple(name for name in order if name != "new") == Circle(names, 1).order(arc)
 
 
+@given(NAMES, NAMES, st.integers(2, 4), ARCS)
+def test_those_that_may_end_together_have_not_all_copies_and_who_leaves_takes_none_from_others(
+    names: list[str], afar: list[str], replication: int, arc: int
+) -> None:
+    def owners(members: list[str]) -> tuple[str, ...]:
+        return Circle(["here", *members], replication, together=afar).owners_of(arc)
+
+    assert set(owners(names)) - set(afar)
+    assert owners(names)[0] == Circle(["here", *names], 1).owners_of(arc)[0]
+    assert set(owners(names)) - {names[0]} <= set(owners(names[1:]))
+
+
 @given(NAMES, st.text(max_size=8), st.integers(1, 4), st.integers(1, 6))
 def test_owners_are_the_first_and_a_key_may_have_a_factor_of_its_own(
     names: list[str], key: str, replication: int, factor: int

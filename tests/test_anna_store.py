@@ -142,6 +142,15 @@ def test_a_write_is_acknowledged_when_a_second_store_has_it() -> None:
     assert reply == Send("c1", PutReply(1, 0, 1))
 
 
+def test_a_store_on_another_host_is_not_content_with_a_second_such() -> None:
+    bench = Bench(replication=3)
+    bench.store = StoreCore(CONFIG, ReplicaCore(CONFIG, "s2"))
+    bench.ring(["node", "s2", "s3"], afar=["s2", "s3"])
+    assert not sent(bench.tell("c1", Put(1, "k", Max(7))), PutReply)
+    assert not sent(bench.tell("s3", Heard(1, bench.told(0, 0))), PutReply)
+    assert sent(bench.tell("node", Heard(1, bench.told(0, 0))), PutReply)
+
+
 def test_a_repetition_is_not_acknowledged_earlier() -> None:
     bench = Bench("s2")
     bench.tell("c1", Put(1, "k", Max(7)))

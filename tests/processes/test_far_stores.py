@@ -143,6 +143,19 @@ def test_when_the_gateway_dies_its_stores_are_lost_and_others_repair(elsewhere: 
     assert [client.get(f"k{number}") for number in range(50)] == list(range(50))
 
 
+@pytest.mark.parametrize("replication", [2, 3])
+def test_stores_that_are_cut_off_together_have_no_key_alone(elsewhere: Start, replication: int) -> None:
+    client = cb.up(executors=1, replication=replication, listen=ANYWHERE)
+    names = [elsewhere(client).joined() for _ in range(replication)]
+    for number in range(200):
+        client.put(f"k{number}", number)
+    with Writing(client) as writing:
+        kill_gateway(client, names[0])
+        eventually(lambda: settled(client, "node"))
+    assert [client.get(f"k{number}", default=None) for number in range(200)] == list(range(200))
+    assert {key: client.get(key) for key in writing.written} == writing.written
+
+
 def test_another_gateway_lets_in_who_has_the_same_address_and_keys(elsewhere: Start, tmp_path: Path) -> None:
     client = cb.up(executors=1, stores=2, listen=ANYWHERE)
     copy = write_ticket(str(tmp_path), read_ticket(client.key_file))

@@ -159,6 +159,26 @@ def test_a_runtime_goes_on_where_no_other_gateway_can_be_started(failing, alone,
     client.down()
 
 
+def test_its_executors_can_be_reached_after_a_second_start_on_its_state(alone, tmp_path):
+    for _ in range(2):
+        with cb.up(executors=1, listen=ANYWHERE, state_dir=tmp_path) as owner, cb.connect(owner.key_file):
+            assert cb.function(lambda: 1, name="one")().get(PATIENCE) == 1
+
+
+def test_strangers_that_take_all_descriptors_of_the_gateway_do_not_end_it(alone):
+    with cb.up(executors=(1, 1), listen=ANYWHERE) as owner, cb.connect(owner.key_file) as far:
+        processes = map(psutil.Process, processes_of(directory_of(owner)))
+        (gateway,) = [each for each in processes if each.net_connections("tcp")]
+        one = cb.function(lambda: 1, name="one", retries=0)
+        far.put("k", 1)
+        limits = gateway.rlimit(psutil.RLIMIT_NOFILE)
+        free = next(fd for fd in itertools.count() if not os.path.lexists(f"/proc/{gateway.pid}/fd/{fd}"))
+        gateway.rlimit(psutil.RLIMIT_NOFILE, (free, limits[1]))
+        assert one().exception(PATIENCE) is not None
+        gateway.rlimit(psutil.RLIMIT_NOFILE, limits)
+        assert (far.get("k"), one().get(PATIENCE)) == (1, 1)
+
+
 # ---------------------------------------------------------------- where it cannot listen
 
 

@@ -287,7 +287,9 @@ class Membership:
     def _announce(
         self, names: list[PeerName], factors: dict[str, int], live: list[PeerName], now: Millis
     ) -> list[Send]:
-        current = Members(names, factors, {name: self._seats[name] for name in names if name in self._seats})
+        seats = {name: self._seats[name] for name in names if name in self._seats}
+        together = [] if self._config.state_dir else [name for name in names if name in self.afar]
+        current = Members(names, factors, seats, together)
         former = [*self.ring.former, self.ring.current]
         return self._publish(self._next(current, former, live), live, now)
 

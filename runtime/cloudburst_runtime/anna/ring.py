@@ -10,6 +10,10 @@ the replication factor says are its *owners* (Karger et al., "Consistent Hashing
 1997; arcs of fixed size as in DeCandia et al., "Dynamo", SOSP 2007, section 6.2). So a member that joins
 or leaves changes no order but by its own place in it, and an arc can be compared, handed over and repaired
 as a whole. A member's points follow from its *seat*: that is its name, unless it has taken another's place.
+
+Members that can be cut off *together* do not have all copies of an arc: the first other one in its order
+moves up to the second place, as a replica goes to another rack (Shvachko et al., "The Hadoop Distributed
+File System", MSST 2010, section III.B).
 """
 
 from __future__ import annotations
@@ -63,6 +67,8 @@ class Circle:
         Of the keys that have another number of them.
     seats
         Of the members that have another's points, whose.
+    together
+        Those that one failure may end at once.
 
     Examples
     --------
@@ -73,6 +79,8 @@ class Circle:
     ('s3', 's2', 'node')
     >>> Circle(["node", "s2", "s7"], 2, seats={"s7": "s3"}).owners("k")
     ('s7', 's2')
+    >>> Circle(["node", "s2", "s3"], 2, together=["s2", "s3"]).owners("k")
+    ('s3', 'node')
     """
 
     def __init__(
@@ -81,17 +89,18 @@ class Circle:
         replication: int,
         factors: Mapping[str, int] | None = None,
         seats: Mapping[PeerName, PeerName] | None = None,
+        together: Sequence[PeerName] = (),
     ) -> None:
         self.replication = replication
         self.factors = dict(factors or {})
         seated = tuple((name, (seats or {}).get(name, name)) for name in sorted(members))
-        self._table = _table(seated)
-        self._owners = _owners(seated, replication)
+        self._table = _table(seated, frozenset(together))
+        self._owners = _owners(seated, frozenset(together), replication)
 
     @classmethod
     def of(cls, members: Members, replication: int) -> Circle:
         """The circle of one of a ring's memberships."""
-        return cls(members.names, replication, members.factors, members.seats)
+        return cls(members.names, replication, members.factors, members.seats, members.together)
 
     def order(self, partition: int) -> tuple[PeerName, ...]:
         """All members, as they are met from the start of this arc."""
@@ -113,23 +122,32 @@ class Circle:
 
 
 @lru_cache(maxsize=32)
-def _table(members: _Seated) -> tuple[tuple[PeerName, ...], ...]:
+def _table(members: _Seated, together: frozenset[PeerName]) -> tuple[tuple[PeerName, ...], ...]:
     """The order of each arc."""
     points = sorted(
         (_point(f"{seat}#{turn}"), name) for name, seat in members for turn in range(VIRTUAL_NODES)
     )
     starts = [point for point, _ in points]
     names = [name for _, name in points] * 2
-    return tuple(
+    orders = (
         _met(names, bisect.bisect_left(starts, partition * _ARC), len(members))
         for partition in range(PARTITIONS)
     )
+    return tuple([_spread(order, together) for order in orders] if together else orders)
+
+
+def _spread(order: tuple[PeerName, ...], together: frozenset[PeerName]) -> tuple[PeerName, ...]:
+    """The order with one of the others among its first two, if there is any."""
+    at = next((at for at, name in enumerate(order) if name not in together), 0)
+    return order if at < 2 else (order[0], order[at], *order[1:at], *order[at + 1 :])
 
 
 @lru_cache(maxsize=32)
-def _owners(members: _Seated, replication: int) -> tuple[tuple[PeerName, ...], ...]:
+def _owners(
+    members: _Seated, together: frozenset[PeerName], replication: int
+) -> tuple[tuple[PeerName, ...], ...]:
     """The first ones in the order of each arc."""
-    return tuple([order[:replication] for order in _table(members)])
+    return tuple([order[:replication] for order in _table(members, together)])
 
 
 def _met(names: list[PeerName], start: int, count: int) -> tuple[PeerName, ...]:

@@ -7,7 +7,8 @@ one while it is an owner. A key with one owner is safe once that has it.
 Two would do against a crash. But a put has to hear of each deletion that was acknowledged before it, and a
 deletion of each put: so their owners have to overlap (Gifford, "Weighted Voting for Replicated Data", SOSP
 1979). What an atomic call publishes waits for all owners: one that lacks it might end it with a deletion that
-counts as earlier.
+counts as earlier. And stores on other hosts may all be cut off at once, so they are not enough among
+themselves, if the key has another owner.
 """
 
 from __future__ import annotations
@@ -114,7 +115,16 @@ class Safety:
             having += self._exchange.has(name, key, seq)
         if for_all or having in (0, len(partners)):
             return having == len(partners)
-        return 2 * having >= len(partners) if self._owns(key) else 2 * having > len(partners)
+        is_most = 2 * having >= len(partners) if self._owns(key) else 2 * having > len(partners)
+        return is_most and not self._is_only_afar(key, seq, partners)
+
+    def _is_only_afar(self, key: str, seq: int, partners: tuple[PeerName, ...]) -> bool:
+        """Whether the key has owners on the runtime's host, and none of them has the change."""
+        afar = self._exchange.afar
+        if self._replica.name not in afar and self._owns(key):
+            return False
+        near = [name for name in partners if name not in afar]
+        return bool(near) and not any(self._exchange.has(name, key, seq) for name in near)
 
     def _unsafe(self, keys: Iterable[str]) -> list[tuple[str, int]]:
         """The keys whose last change only this store may have."""

@@ -21,11 +21,14 @@ class Members(Wire):
         How many of them, for keys that have a replication factor of their own.
     seats
         Of heirs, whose points on the circle they have: those of the first store that they descend from.
+    together
+        Those that end at once, and for good, if the gateway or its link does: on other hosts, without a disk.
     """
 
     names: list[PeerName]
     factors: dict[str, int] = {}
     seats: dict[PeerName, PeerName] = {}
+    together: list[PeerName] = []
 
 
 class Estate(Wire):

@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import contextlib
 import hmac
+import math
 import os
 import select
 import signal
@@ -33,7 +34,7 @@ from zmq.utils.monitor import recv_monitor_message
 
 from cloudburst_runtime.config import PYTHON, Config
 from cloudburst_runtime.messages import Exited
-from cloudburst_runtime.shell import zeromq
+from cloudburst_runtime.shell import spare_files, zeromq
 from cloudburst_runtime.shell.attention import Attention, Key
 from cloudburst_runtime.shell.clock import RuntimeClock, wall_us
 from cloudburst_runtime.shell.connection import Connection, frame
@@ -86,6 +87,8 @@ QUEUE_FRAMES_MAX = 256
 RETRY_MS = 5
 LOOK_AFTER_MS = (0.0, 100.0, 1_000.0)
 """When to look who is gone after a TCP connection has ended: ZeroMQ says that one did, not whose."""
+LOOK_STEP_MS = 20
+"""But no more often: a port scan ends thousands."""
 
 FRAMES_PER_TURN_MAX = 64
 LINGER_MS = 500
@@ -249,8 +252,11 @@ class Gateway:
     def _note_departures(self) -> None:
         while zeromq.has_input(self._monitor):
             recv_monitor_message(self._monitor)
-            now = time.monotonic()
-            self.look_at = sorted([*self.look_at, *(now + after / 1000 for after in LOOK_AFTER_MS)])
+            now_ms = time.monotonic() * 1000
+            due = (
+                math.ceil((now_ms + after) / LOOK_STEP_MS) * LOOK_STEP_MS / 1000 for after in LOOK_AFTER_MS
+            )
+            self.look_at = sorted({*self.look_at, *due})
 
     def _look(self) -> None:
         """Say nothing to each client: ZeroMQ refuses that for those who are gone."""
@@ -382,11 +388,13 @@ class Gateway:
     # ------------------------------------------------------------ the peers
 
     def _connect(self, effect: Connect) -> None:
-        sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        sock = None
         try:
+            sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)  # strangers may have all descriptors
             sock.connect(os.path.join(self.directory, effect.peer))
         except OSError:
-            sock.close()
+            if sock is not None:
+                sock.close()
             self._handle(Ended(effect.route, effect.channel, "it does not accept connections"))
             return
         self._link((effect.route, effect.channel), sock)
@@ -538,6 +546,7 @@ def _fresh(address: str) -> tuple[_Identity, Ticket]:
 def run_gateway(directory: str, config: Config, supervisor: socket.socket) -> NoReturn:
     """Tell the supervisor in one line that this listens, or why not; then relay until it is gone."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
+    spare_files.put_aside()
     try:
         gateway = Gateway(directory, config, supervisor)
     except (OSError, zmq.ZMQError) as error:

@@ -61,8 +61,9 @@ CHUNK_BYTES = 262_144
 CHANNELS_MAX = 4_096
 """Channels that one client may have at a time: one per executor, and the node's."""
 
-_reachable = re.compile(r"node|[es][0-9]{1,9}")
-"""The peers that clients speak to, and no other file in the runtime's directory."""
+_reachable = re.compile(r"node|s[0-9]{1,9}|e[0-9]{1,9}(\.[0-9]{1,9})?")
+"""The peers that clients speak to, and no other file in the runtime's directory. From the second start on
+a ``state_dir``, the names of executors say which that is."""
 _servable = re.compile(r"s[0-9]{1,9}")
 _depositor = re.compile(rb"c[0-9a-f]{1,32}")
 _GONE = "its connection ended, or nothing came from it for too long"

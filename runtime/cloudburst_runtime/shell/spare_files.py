@@ -1,4 +1,5 @@
-"""A store does not end for want of a file descriptor: all keys would be gone with it.
+"""A store does not end for want of a file descriptor: all keys would be gone with it. Nor does the
+gateway, with which those on other hosts would.
 
 Law: whoever connects, and whatever lies in shared memory, may use up all that there are, for both can do
 without or wait. To import and to open the scratch file cannot, and come amid a transition: some are put aside
