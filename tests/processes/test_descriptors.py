@@ -8,11 +8,14 @@ import resource
 import socket
 import textwrap
 from pathlib import Path
+from typing import Any
 
 import psutil
 import pytest
 
-from tests.processes.watching import Script, directory_of, eventually, node_of, runtime
+import cloudburst_nb as cb
+from cloudburst_runtime.shell.names import LOG_NAME
+from tests.processes.watching import PATIENCE, Script, directory_of, eventually, node_of, runtime
 
 pytestmark = pytest.mark.usefixtures("alone")
 
@@ -248,6 +251,39 @@ def test_a_step_is_cancelled_where_no_connection_could_be_made_to_say_so(tmp_pat
         print(until(lambda: not os.path.exists(mark)))
         """
     ) == ["True", "True"]
+
+
+def leaking() -> Any:
+    """A function that leaves its executor no descriptor, for good or until garbage is collected."""
+
+    def leak(is_garbage: bool) -> int:
+        files: list[Any] = []
+        files.append(files)
+        os.environ.leaked = None if is_garbage else files  # type: ignore[attr-defined]
+        resource.setrlimit(resource.RLIMIT_NOFILE, (128, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+        with contextlib.suppress(OSError):
+            while True:
+                files.append(socket.socket())
+        return os.getpid()
+
+    return cb.function(leak, retries=0)
+
+
+def test_an_executor_whose_functions_have_leaked_all_is_replaced() -> None:
+    """It accepted no connection any more: the calls of a new client never ended."""
+    with runtime(executors_min=1, executors_max=1) as client:
+        pid = cb.function(lambda: os.getpid(), name="pid")
+        assert pid().get(PATIENCE) == (leaked := leaking()(False).get(PATIENCE))
+        call = f"cb.connect({client.address!r}); print(cb.get_function('pid')().get({PATIENCE / 2}))"
+        assert told(call) == [str(pid().get(PATIENCE))] != [str(leaked)]
+        assert "left too many files open" in Path(directory_of(client), LOG_NAME).read_text()
+
+
+def test_but_not_if_they_are_garbage() -> None:
+    with runtime(executors_min=1, executors_max=1):
+        process = psutil.Process(leaking()(True).get(PATIENCE))
+        eventually(lambda: process.num_fds() < 100)
+        assert cb.function(os.getpid)().get(PATIENCE) == process.pid
 
 
 @pytest.mark.parametrize("first", ["put", "stores"])

@@ -254,8 +254,7 @@ class Supervisor:
             trouble = str(error)
         outcome = "another listens" if trouble is None else f"there is no other for now: {trouble.strip()}"
         if trouble is None or not self.gateway_due:
-            with contextlib.suppress(OSError):
-                os.write(2, f"the gateway has ended, and {outcome}\n".encode())
+            _log(f"the gateway has ended, and {outcome}")
         if trouble is None:
             self.gateway_due = 0.0
             return inf
@@ -435,6 +434,7 @@ class Supervisor:
                 slate = self.slates.pop(name, None)
                 if slate is not None and (words := slate.last_words()):
                     reason += f": {words}"
+                    _log(f"executor {name} has given up: {words}")
                 running = None if slate is None or is_own_failure(status) else slate.running()
                 self.hub.send(NODE, Exited(name, reason, running))
 
@@ -528,6 +528,11 @@ def _preload(modules: Iterable[str]) -> None:
         except (Exception, SystemExit):  # that must not end the runtime: calls that need it will say so
             traceback.print_exc()
     sharing.prepare()
+
+
+def _log(line: str) -> None:
+    with contextlib.suppress(OSError):  # the disk may be full
+        os.write(2, f"{line}\n".encode(errors="replace"))
 
 
 def _report(pipe: int, trouble: str) -> None:

@@ -118,6 +118,8 @@ DECODED_SHARE = 1 / 8
 UNHEARD = 0
 """The number of operations whose replies nobody waits for."""
 
+LEAKED = "functions have left too many files open in it"
+
 CANCELLED = Failure("CallCancelled", "the call that this thread belongs to was cancelled")
 
 
@@ -254,7 +256,7 @@ class ExecutorProcess:
         signal.signal(signal.SIGINT, lambda *_: None)  # to be ignored would pass on to subprocesses
         self._precedence.install()
         os.register_at_fork(after_in_child=self._after_fork)
-        self.hub.on_removed = self._give_up
+        self.hub.on_removed = self._give_up  # else a trigger would be lost, and its call never end
         self.hub.listen()
         self.loop.start()
         self.loop.start_background("cloudburst-executor")
@@ -419,7 +421,7 @@ class ExecutorProcess:
         )
 
     def _give_up(self, why: str) -> NoReturn:
-        """A message for a peer that is well would be lost, and its call would never end."""
+        """End with these words for those whose calls are here."""
         self._slate.give_up(why)
         os._exit(1)
 
@@ -463,13 +465,26 @@ class ExecutorProcess:
             self._rests_at = None
             self._garbage.give_back()
         self._tell_if_due(now)
+        if descriptors.shortage(descriptors.TO_SPARE):
+            self._mend_leak(now)
+
+    def _mend_leak(self, now: Millis) -> None:
+        """Without descriptors nobody can connect, and would wait for ever: another is to take this place."""
+        gc.collect()
+        if not descriptors.shortage(descriptors.TO_SPARE):
+            return
+        with self.loop.lock:
+            if self.todo or self.hub.backlogs or any(t.state != "waiting" for t in self.core.tasks.values()):
+                self._rests_at = now + heap.REST_MS
+                return
+            self._give_up(LEAKED)
 
     def _rest_briefly(self) -> bool:
-        """`_rest` amid the wait; False, with nothing done, if counts are to be told or garbage looked for."""
+        """`_rest` amid the wait; False if more is due: to tell counts, to look for garbage or for a leak."""
         if self.counter.due is not None or self._garbage.is_due():
             return False
         self._rest(now_ms())
-        return True
+        return self._rests_at is None
 
     def _tell_if_due(self, now: Millis) -> None:
         if self.counter.due is not None and now >= self.counter.due:
