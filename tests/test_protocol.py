@@ -26,4 +26,4 @@ def test_the_protocol_is_counted_up_when_a_message_gets_other_fields():
     structs = {}
     shape(type_info(Message), structs)
     assert {"Put", "Session", "Atomic", "Value"} <= {kind.__name__ for kind in structs}
-    assert (PROTOCOL, zlib.crc32("\n".join(sorted(structs.values())).encode())) == (89, 3105846205)
+    assert (PROTOCOL, zlib.crc32("\n".join(sorted(structs.values())).encode())) == (90, 1495114266)

@@ -9,7 +9,7 @@ import msgspec
 PYTHON = ".".join(map(str, sys.version_info[:2]))
 """Functions travel as bytecode, which no other minor version of Python can run."""
 
-PROTOCOL = 89
+PROTOCOL = 90
 """Counts the changes of all that travels: processes that differ in it would misunderstand each other."""
 
 BARE_EXECUTOR_BYTES = 80 << 20

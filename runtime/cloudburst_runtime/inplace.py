@@ -70,6 +70,9 @@ asks: Callable[[str, Any], None] = lambda kind, keys: None  # noqa: E731
 calls: Callable[[], str] = lambda: ""  # noqa: E731
 """Is told when one of these makes calls, or waits for some; gives the name of the function that runs."""
 
+lineage: Callable[[], int] | None = None
+"""In a seeded runtime, gives `Header.lineage` for the next of these calls."""
+
 is_calling: Callable[[str], bool] = lambda executor: False  # noqa: E731
 """Whether what an executor of that runtime runs has made some (`shell.board`)."""
 

@@ -101,3 +101,27 @@ def test_so_does_the_default_rng_that_a_seeded_notebook_has_imported() -> None:
         with cb.up(executors=1, seed=1):
             draw = cb.function(lambda make: make().random(), name="draw")
             assert len({draw(notebook["default_rng"]).get() for _ in range(3)}) == 3
+
+
+def nested_draws(executors: int) -> list[float]:
+    def draw(*before: float) -> float:
+        return random.random() + sum(before)
+
+    def outer(depth: int) -> list[float]:
+        one = cb.get_function("draw")
+        futures = [one(), one(one()), one(urgent=True), *one.map([0] * 9)]
+        futures += [cb.get_dag("twice")(draw=[0]) for _ in range(9)]
+        deeper = cb.get_function("outer")(depth - 1).get() if depth else []
+        return [*cb.gather(futures), *deeper, one().get(), random.random()]
+
+    with cb.up(executors=(executors, executors), seed=1):
+        first = cb.function(draw)
+        cb.dag("twice", first >> first.copy("again"))
+        return [*itertools.chain(*cb.gather(cb.function(outer).map([1] * 4), timeout=60))]
+
+
+def test_calls_that_functions_make_draw_other_numbers_each_and_the_same_in_each_run() -> None:
+    """Each executor's client counts from 1: of eight executors, all first nested calls drew the same."""
+    alone = nested_draws(1)
+    assert len(set(alone)) == len(alone)
+    assert nested_draws(2) == nested_draws(10) == alone

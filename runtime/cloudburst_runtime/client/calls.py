@@ -201,6 +201,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         Whether it goes before the others of its client; no longer once it may have killed an executor.
     caller
         The function that has made it, if one has; its executor may run another by now.
+    lineage
+        As of its `Header`.
     """
 
     number: int
@@ -252,6 +254,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     caller: str = ""
     was_set_back: bool = False
     has_waited: bool = False
+    lineage: int = 0
 
     def take_past(self) -> None:
         """It is made now: note what a causal session has seen."""
@@ -261,6 +264,11 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     def set_timeout(self, seconds: float) -> None:
         """It may take so long, from when it was ``submitted``."""
         self.timeout, self.deadline = seconds, self.submitted + seconds * 1000
+
+    def descend(self, lineage: int) -> None:
+        """It has a ``lineage``, and so a header that no other call shares."""
+        self.lineage, self.plain, self.common = lineage, False, False
+        self.spell_out()
 
     def spell_out(self) -> None:
         """Have all fixed arguments in ``args``."""

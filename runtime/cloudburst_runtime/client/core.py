@@ -414,7 +414,7 @@ class ClientCore:
             if held.fusing is not None and held.fusing.takes(call):
                 if not (call.refs and held.fusing.refers_elsewhere(call)) or self.windows.admit(call, now):
                     make_one_task(call, held)
-                    is_special = call.level == "atomic" or call.urgent
+                    is_special = call.level == "atomic" or call.urgent or call.lineage
                     send = self.dispatcher.send if is_special else self.dispatcher.send_plain
                     effects += send(call, held.fusing.fused, self.floor, now)
             elif call.plain and held.simple and call.attempt == 0:

@@ -175,6 +175,7 @@ class Dispatcher:
             _session_of(call, held, schedule, floor),
             one_chance=call.has_one_chance,
             urgent=call.urgent,
+            lineage=call.lineage,
         )
         sends = starts(call, header, held, self._riding_bytes_max)
         call.held = held

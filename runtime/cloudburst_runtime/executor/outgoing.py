@@ -233,6 +233,7 @@ def _onward(header: Header, clock: Micros, floor: Vector, session: Session | Non
         header.riding,
         header.one_chance,
         header.urgent,
+        header.lineage,
     )
 
 

@@ -2,10 +2,11 @@
 
 Law: with a seed N, what ``random``, ``numpy.random`` and PyTorch give a call depends on N, on which call of
 its client it is, and on its function's place in the DAG, and on nothing else: not on the executor, on the
-attempt, or on the calls before it. A class is built with numbers that depend on N and on the class alone,
-since which call finds it unbuilt is a matter of placement. Of a batch, its first call decides. For a
-notebook that is run headless with a seed, this process is sown once, before the first cell. Without a seed,
-no two executors draw the same.
+attempt, or on the calls before it. Of a call that a function has made, what counts is which call of that one
+it is: each executor's client counts from 1. A class is built with numbers that depend on N and on its name
+and version alone, since which call finds it unbuilt is a matter of placement. Of a batch, its first call
+decides. For a notebook that is run headless with a seed, this process is sown once, before the first cell.
+Without a seed, no two executors draw the same.
 
 Not covered: generators that take their seed from the operating system by another way (``secrets``,
 ``uuid.uuid4``, ``numpy.random.RandomState()``), those of GPUs, and user code that draws from several threads
@@ -16,6 +17,7 @@ from __future__ import annotations
 
 import contextlib
 import importlib
+import itertools
 import os
 import random
 import sys
@@ -59,7 +61,7 @@ class Seeds:
     def for_task(self, task: Task) -> None:
         """The next to run is ``task``."""
         sources = [trigger.source for trigger in task.inputs]
-        self._sow(derive(self._seed, "call", task.id.number, task.id.node, *sources))
+        self._sow(derive(self._seed, "call", task.header.lineage or task.id.number, task.id.node, *sources))
 
     def for_loading(self, name: str, version: int) -> None:
         """The next to run is what loads a function, or the ``__init__`` of a class."""
@@ -73,11 +75,28 @@ class Seeds:
 
     def _sow(self, seed: int) -> None:
         random.seed(seed)
+        DESCENT.of = seed, itertools.count()
         _TORCH.sow(seed)
         numpy = imported("numpy", "random")
         if numpy is not None:
             numpy.random.seed(seed % NUMPY_SEED_MAX)
             _take_over(numpy.random, random.Random(seed))
+
+
+class _Descent:
+    """What the calls go on from that the running function makes."""
+
+    def __init__(self) -> None:
+        self.of = 0, itertools.count()
+        """Its seed, and which of its calls is next."""
+
+    def next(self) -> int:
+        """As `Header.lineage`."""
+        seed, count = self.of
+        return derive(seed, "nested", next(count)) >> 1 | 1
+
+
+DESCENT = _Descent()
 
 
 def afresh() -> None:
@@ -93,6 +112,7 @@ def kept() -> Iterator[None]:
     """Afterwards the generators go on from where they are now."""
     with contextlib.ExitStack() as afterwards:
         afterwards.callback(random.setstate, random.getstate())
+        afterwards.callback(setattr, DESCENT, "of", DESCENT.of)
         if (module := imported("numpy.random", "get_state")) is not None:
             afterwards.callback(module.set_state, module.get_state(legacy=False))
             afterwards.callback(setattr, module, "default_rng", module.default_rng)

@@ -321,6 +321,9 @@ class Header(Wire):
         The call has a time-out of its own, or no retries: no other function is to cost it its result.
     urgent
         Its tasks go before all others of its client that wait (`executor.queue`).
+    lineage
+        Of a call that a function has made in a seeded runtime: what stands for its ``number`` there
+        (`executor.seeding`). Else 0.
     """
 
     client: PeerName
@@ -340,6 +343,7 @@ class Header(Wire):
     riding: dict[int, Args] | None = None
     one_chance: bool = False
     urgent: bool = False
+    lineage: int = 0
 
     @property
     def call(self) -> CallId:
@@ -392,6 +396,7 @@ class Header(Wire):
             self.riding,
             self.one_chance,
             self.urgent,
+            self.lineage,
         )
 
 

@@ -240,6 +240,8 @@ class ClientShell:
         if self.closed_because:
             self.check()
         if self._seen_here is not None:
+            if inplace.lineage is not None:
+                call.descend(inplace.lineage())
             self.core.awaiting.made(inplace.calls(), [call])
             self._hear_executor()
         if self._handoff.together and self._sinks:
@@ -314,6 +316,10 @@ class ClientShell:
         self.check()
         self._interrupts.prepare()  # as in `begin`
         if self._seen_here is not None:
+            if inplace.lineage is not None:  # they have nothing in common then
+                for call, sink in zip(calls, sinks, strict=True):
+                    self.submit(call, sink)
+                return
             self.core.awaiting.made(inplace.calls(), calls)
             self._hear_executor()
         self._part()

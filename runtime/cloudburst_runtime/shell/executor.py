@@ -36,7 +36,7 @@ from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.progress import Throttle
 from cloudburst_runtime.executor.rounds import Tallied, Tally
 from cloudburst_runtime.executor.sandbox import Sandbox
-from cloudburst_runtime.executor.seeding import Seeds, afresh
+from cloudburst_runtime.executor.seeding import DESCENT, Seeds, afresh
 from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import (
     BeginMeasure,
@@ -157,6 +157,7 @@ class ExecutorProcess:
         self.streams = Streams(config.printed_bytes_max)
         afresh()
         seeds = None if config.seed is None else Seeds(config.seed)
+        inplace.lineage = None if seeds is None else DESCENT.next
         served = (self.core, self._perform, self._pump, self._freshen)
         library, witnessing = UserLibrary(*served), WitnessLibrary(*served)
         self._lending = Lending()
