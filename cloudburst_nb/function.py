@@ -121,6 +121,10 @@ class CloudFunction(Composable, Generic[P, T_co]):
         self.name, self._home = name, None
         self._version = 0
 
+    def _twin(self) -> CloudFunction[P, T_co]:
+        """The same once more, not registered."""
+        return CloudFunction(self._packed, self._pack_again)
+
     @property
     def __cloudburst_raw__(self) -> Any:
         return self.raw

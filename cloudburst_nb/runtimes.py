@@ -14,8 +14,7 @@ import sys
 import threading
 import weakref
 from collections.abc import Callable, Iterable, Iterator
-from types import FunctionType
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 from cloudburst_nb.capturing import by_reference, definition_of
 from cloudburst_nb.errors import RuntimeUnavailable
@@ -38,6 +37,13 @@ class Given(NamedTuple):
     thread: threading.Thread
 
 
+class Bar(NamedTuple):
+    """See `barred`."""
+
+    exempt: set[threading.Thread]
+    refuse: Callable[[], NoReturn]
+
+
 class State:
     """The runtime in use and the functions defined here.
 
@@ -56,6 +62,9 @@ class State:
     aside
         Bound classes, and functions of a loop, whose name another one has since, by the name that they get if
         they are used again.
+    twins
+        In an executor, by the bare name of what a function has made there: that function's name, and what is
+        registered under the bare one if it uses that.
     followed
         By a name that such a one has lost: the last DAG that it was given to.
     ended
@@ -64,6 +73,8 @@ class State:
         Runtimes that this process has started to outlive it; it is their parent all the same.
     watchers
         Called with each client that comes into use.
+    bars
+        Those that keep threads from the runtime just now.
     """
 
     def __init__(self) -> None:
@@ -73,10 +84,12 @@ class State:
         self.unbound: set[str] = set()
         self.dags: dict[str, DagSpec] = {}
         self.aside: weakref.WeakValueDictionary[str, CloudFunction] = weakref.WeakValueDictionary()
+        self.twins: dict[str, tuple[str, CloudFunction]] = {}
         self.followed: dict[str, Given] = {}
         self.ended = ""
         self.detached: list[LocalRuntime] = []
         self.watchers: list[Callable[[Client], None]] = []
+        self.bars: list[Bar] = []
         self.lock = threading.RLock()
 
 
@@ -103,6 +116,8 @@ def ensure() -> Client:
     RuntimeUnavailable
         After `down`, or when the runtime has died: the message says what to do.
     """
+    if state.bars:
+        pass_bars()
     client = state.current
     if client is None or client.closed:
         client = _begin()
@@ -113,8 +128,34 @@ def ensure() -> Client:
 
 def unsettled() -> Client:
     """As `ensure`, but no function is registered that waits for that: a full disk may refuse it."""
+    if state.bars:
+        pass_bars()
     client = state.current
     return _begin() if client is None or client.closed else client
+
+
+@contextlib.contextmanager
+def barred(refuse: Callable[[], NoReturn]) -> Iterator[None]:
+    """Within the block this thread, and those that begin, are refused the runtime: they replay a call.
+
+    What they define is not announced.
+    """
+    bar = Bar(set(threading.enumerate()) - {threading.current_thread()}, refuse)
+    state.bars.append(bar)
+    try:
+        yield
+    finally:
+        state.bars.remove(bar)
+
+
+def pass_bars() -> None:
+    """The runtime is about to be used: raise if this thread is `barred`."""
+    if (bar := _bar_here()) is not None:
+        bar.refuse()
+
+
+def _bar_here() -> Bar | None:
+    return next((bar for bar in state.bars[::-1] if threading.current_thread() not in bar.exempt), None)
 
 
 def settle(client: Connection) -> None:
@@ -154,7 +195,7 @@ def use(client: Client) -> None:
 
 def announce(made: CloudFunction) -> None:
     """A function was defined: register it now if there is a runtime and nothing is missing."""
-    if made._imported:  # whoever has called for it has registered it
+    if made._imported or _bar_here():  # whoever has called for the first has registered it
         return
     with state.lock:
         given = state.aside.get(made.name)
@@ -180,11 +221,14 @@ def introduce(made: CloudFunction, is_named: bool = False) -> None:
     steps aside instead: that call may have taken the name already. So it does if that is in another thread's
     DAG, which is not being defined anew. ``is_named``: its name was asked for.
     """
-    if inplace.home and not (is_named or made._imported or _is_alike_anywhere(made.raw)):
-        made._rename(f"{made.name}_of_{inplace.executor}")  # other executors run the same definition
+    if _bar_here():
+        return
+    is_private = _is_of_a_call(made) and not is_named
     with state.lock:
+        if is_private:
+            _set_apart(made)
         former = state.known.get(made.name)
-        if former is not None and _are_two(former._packed, made._packed, is_named):
+        if former is not None and (is_private or _are_two(former._packed, made._packed, is_named)):
             home, former._home = former._home, None  # calls that begin from now on wait for the lock
             if former._uses or _is_of_another_thread(former._given_to):
                 former._home = home
@@ -194,9 +238,30 @@ def introduce(made: CloudFunction, is_named: bool = False) -> None:
         announce(made)
 
 
-def _is_alike_anywhere(raw: Any) -> bool:
-    """Whether it is a function that has nothing of the call that made it."""
-    return type(raw) is FunctionType and not (raw.__closure__ or raw.__defaults__ or raw.__kwdefaults__)
+def announce_named(made: CloudFunction) -> None:
+    """`announce` a function whose name was asked for: whoever says a name means what has it now.
+
+    But a call that makes one means that very one, whatever other calls make meanwhile.
+    """
+    if _is_of_a_call(made):
+        bare = made.name
+        introduce(made)
+        call_in([bare])
+    else:
+        announce(made)
+
+
+def _is_of_a_call(made: CloudFunction) -> bool:
+    return bool(inplace.home) and not made._imported
+
+
+def _set_apart(made: CloudFunction) -> None:
+    """Other executors run the same definition, and other functions have namesakes: it gets a name of this
+    executor's. A twin keeps the bare one, should its maker use that; the lock is held."""
+    if made._packed.spec.kind != "class":
+        state.twins[made.name] = inplace.calls(), made._twin()
+    executor = inplace.executor.partition(".")[0]  # or a `state_dir` would have more with each start
+    made._rename(f"{made.name}_of_{executor}")
 
 
 def _is_of_another_thread(given: Given | None) -> bool:
@@ -255,11 +320,13 @@ def _free_name(name: str) -> str:
 
 
 def call_in(names: Iterable[str]) -> None:
-    """What has stepped aside under one of these names is to be used."""
+    """What has stepped aside, or was set apart, under one of these names is to be used."""
     for name in names:
         bound = state.aside.pop(name, None)
         if bound is not None:
             announce(bound)
+        if name in state.twins and state.twins[name][0] == inplace.calls():
+            announce(state.twins.pop(name)[1])
 
 
 def note_given(dag: DagSpec, line: object) -> list[str]:

@@ -118,6 +118,8 @@ def up(
         Give each call its own random numbers, for ``random``, ``numpy.random`` and PyTorch on the CPU, that
         follow from this whole number and from which call of its client it is: the same in each run, with
         however many executors. So two clients draw the same, as do two ``cloudburst-nb call``.
+        Calls that a function makes follow from its own numbers' seed. An ``__init__`` draws by the name and
+        version of its class; with a ``state_dir``, versions go on counting from run to run.
     durability
         With a ``state_dir``, when a put is acknowledged: ``"disk"`` (the default), when it is on disk, or
         ``"memory"``, when the store has it, which begins to write it a tenth of a second later, or sooner if
@@ -225,6 +227,7 @@ def up(
         spin_us=SPIN_US if spin_us is None else int(spin_us),
         spins_for_work=bool(spin_us),
     )
+    runtimes.pass_bars()
     with runtimes.state.lock:
         current = runtimes.state.current
         if current is not None and current.lost:
@@ -328,6 +331,7 @@ def connect(
 
     >>> cb.connect("tcp://10.0.0.7:7000", key_file="connection.json")    # doctest: +SKIP
     """
+    runtimes.pass_bars()
     where = find(address, key_file)
     wanted = SCHEME + where if isinstance(where, str) else where.address
     with runtimes.state.lock:
@@ -365,6 +369,7 @@ def down() -> None:
     >>> cb.running()
     False
     """
+    runtimes.pass_bars()
     if runtimes.state.current is not None:
         runtimes.state.current.down()
     elif not runtimes.state.ended:

@@ -16,10 +16,11 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any
+from typing import Any, NoReturn
 
 import msgspec
 
+from cloudburst_nb import runtimes
 from cloudburst_nb.coroutines import completed
 from cloudburst_nb.records.difference import EXACT, Tolerance
 from cloudburst_nb.records.errors import RecordError
@@ -42,6 +43,10 @@ from cloudburst_runtime.values import Value, decode_own, encode
 NO_ARGS = encode(((), {}))
 CLIENT = "replay"
 UNRECORDED = "its __init__ asks for what is not in the record: bind the class while the record is on"
+BYPASSED = (
+    "it uses the runtime by way of cloudburst_nb itself (cb.get, cb.put, calls of other functions), which no "
+    "record sees; what it does by its `cloudburst` parameter can be replayed"
+)
 
 Wrap = Callable[[Callable[..., Any]], Callable[..., Any]]
 
@@ -90,14 +95,21 @@ class _Sandbox(Sandbox):
     """Whether an ``__init__`` has just run of which it is not known what it printed in this step then."""
     unrecorded = False
     """Whether one has just asked for what it was told before the record began."""
+    bypassed = False
+    """Whether user code has just asked for the runtime itself."""
 
     def run(self, tasks: list[Task]) -> list[Outcome]:
         """As ever; what user code calls in place is served from the same record."""
         before, inplace.library = inplace.library, self.library_in_place
         try:
-            return super().run(tasks)
+            with runtimes.barred(self._refuse):
+                return super().run(tasks)
         finally:
             inplace.library = before
+
+    def _refuse(self) -> NoReturn:
+        self.bypassed = True
+        raise Strayed(BYPASSED)
 
     def complete(self, coroutine: Any) -> Any:
         return completed(coroutine, super().complete)
@@ -216,8 +228,8 @@ class Replay:
             return
         instance = _instance_of(call, step)
         outcomes, strayed = ([], "") if instance in self._unrecorded else self._run(call, step, tasks)
-        if instance in self._unrecorded:
-            yield from self._not(batch, UNRECORDED)
+        if instance in self._unrecorded or strayed == BYPASSED:
+            yield from self._not(batch, BYPASSED if strayed == BYPASSED else UNRECORDED)
             return
         for (each, its_step), outcome in zip(batch, outcomes, strict=True):
             yield Replayed(each, its_step, outcome, strayed)
@@ -231,15 +243,16 @@ class Replay:
             and (step.function, step.version) not in sandbox._loaded
         ):
             self._prepare_building(sandbox, call, step)
-        sandbox.instead, sandbox.unsure, sandbox.unrecorded = "", False, False
+        sandbox.instead, sandbox.unsure, sandbox.unrecorded, sandbox.bypassed = "", False, False, False
         outcomes = sandbox.run(tasks)
         if sandbox.instead:
             self.instead[step.function] = sandbox.instead
-        if sandbox.unrecorded:
+        if sandbox.unrecorded and not sandbox.bypassed:
             self._unrecorded.add(_instance_of(call, step))
         if sandbox.unsure and step.stdout.endswith(outcomes[0].stdout):
             outcomes = [msgspec.structs.replace(each, stdout=step.stdout) for each in outcomes]
-        return outcomes, sandbox.library.end()
+        strayed = sandbox.library.end()
+        return outcomes, BYPASSED if sandbox.bypassed else strayed
 
     def _prepare_building(self, sandbox: _Sandbox, call: Called, step: KeptStep) -> None:
         first = self._firsts.get(_instance_of(call, step), step)

@@ -295,6 +295,50 @@ def test_what_has_captured_nothing_keeps_its_name_there():
     assert builds().get(LIMIT) == 3
 
 
+def test_helpers_of_one_name_in_two_functions_and_the_notebook_are_three():
+    def plus(x):
+        @cb.function
+        def helper(y):
+            return y + 1
+
+        return helper(x).get()
+
+    def hundredfold(x):
+        @cb.function
+        def helper(y):
+            return y * 100
+
+        return helper(x).get()
+
+    @cb.function
+    def helper(y):
+        return "the notebook's"
+
+    both = cb.function(plus), cb.function(hundredfold)
+    futures = [each(x) for x in range(20) for each in both]
+    assert cb.gather(futures, timeout=LIMIT) == [y for x in range(20) for y in (x + 1, x * 100)]
+    asks = cb.function(lambda: cb.get_function("helper")(0).get(), name="asks")
+    assert {helper(0).get(LIMIT), *cb.gather([asks() for _ in range(8)], timeout=LIMIT)} == {"the notebook's"}
+
+
+def test_a_lambda_that_a_call_has_named_is_its_own_and_has_that_name_too():
+    outer = cb.function(lambda i: cb.function(lambda y: y + i, name="add")(0).get(), name="outer")
+    assert cb.gather(outer.map(range(40)), timeout=LIMIT) == list(range(40))
+    assert cb.get_function("add")(0).get(LIMIT) in range(40)
+
+
+def test_a_function_finds_by_name_what_it_has_made():
+    @cb.function
+    def finds(by):
+        @cb.function
+        def scaled(x):
+            return by * x
+
+        return cb.get_function("scaled")(2).get()
+
+    assert [finds(by).get(LIMIT) for by in (3, 4)] == [6, 8]
+
+
 def test_an_expression_may_bind_a_class_twice():
     scale, negate = cb.function(Scale), cb.function(lambda x: -x, name="negate")
     written = scale.bind(2) >> negate >> scale.bind(5)

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
@@ -565,3 +566,28 @@ def test_calls_are_timed_again_with_the_threads_that_their_executors_had(tmp_pat
         cb.function(note)().get()
     speed.measure(read(tmp_path / "r"))
     assert notes.read_text() == "33"
+
+
+def in_a_thread() -> None:
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(cb.delete, "model").exception()
+
+
+@pytest.mark.parametrize(
+    "use", [lambda: cb.delete("model"), in_a_thread, lambda: cb.function(lambda: 2, name="kept")().get()]
+)
+def test_a_replay_leaves_the_runtime_alone_that_a_function_uses_past_its_library(
+    use: Any, tmp_path: Path
+) -> None:
+    cb.put("model", "old")
+    with cb.record(tmp_path / "r"):
+        future = cb.function(lambda: use(), name="uses")()
+        future.get()
+    cb.put("model", "new")
+    kept = cb.function(lambda: 1, name="kept")
+    with pytest.raises(RecordError, match=r"cannot be run again.*`cloudburst` parameter"):
+        cb.replay(future)
+    assert (cb.get("model"), kept().get()) == ("new", 1)
+    cb.down()
+    outcome = replay_of(read(tmp_path / "r"))
+    assert (len(outcome.skipped), outcome.divergences) == (1, [])
