@@ -61,7 +61,7 @@ class Bench:
         more.setdefault("live", list(dict.fromkeys([*names, *(n for each in former or [] for n in each)])))
         ring = Ring(
             self.epoch,
-            Members(names, more.pop("factors", {})),
+            Members(names, more.pop("factors", {}), together=more.pop("together", [])),
             self.replication,
             [Members(each) for each in former or []],
             born=9,
@@ -142,10 +142,18 @@ def test_a_write_is_acknowledged_when_a_second_store_has_it() -> None:
     assert reply == Send("c1", PutReply(1, 0, 1))
 
 
-def test_a_store_on_another_host_is_not_content_with_a_second_such() -> None:
+def test_a_store_on_another_host_is_content_with_a_second_such_that_has_a_disk() -> None:
     bench = Bench(replication=3)
     bench.store = StoreCore(CONFIG, ReplicaCore(CONFIG, "s2"))
     bench.ring(["node", "s2", "s3"], afar=["s2", "s3"])
+    bench.tell("c1", Put(1, "k", Max(7)))
+    assert sent(bench.tell("s3", Heard(1, bench.told(0, 0))), PutReply)
+
+
+def test_but_not_if_both_may_end_together() -> None:
+    bench = Bench(replication=3)
+    bench.store = StoreCore(CONFIG, ReplicaCore(CONFIG, "s2"))
+    bench.ring(["node", "s2", "s3"], afar=["s2", "s3"], together=["s2", "s3"])
     assert not sent(bench.tell("c1", Put(1, "k", Max(7))), PutReply)
     assert not sent(bench.tell("s3", Heard(1, bench.told(0, 0))), PutReply)
     assert sent(bench.tell("node", Heard(1, bench.told(0, 0))), PutReply)

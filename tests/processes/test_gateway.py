@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import socket
 import sys
 import threading
+from unittest.mock import Mock
 
 import pytest
 import zmq
@@ -136,6 +138,19 @@ def test_more_frames_than_are_taken_in_a_turn_arrive_though_nothing_follows(gate
     for channel in range(500):
         dealer.send_multipart([b"X", b"%d" % channel])
     eventually(lambda: len(gateway.heard) == 501)
+    context.destroy(linger=0)
+
+
+def test_without_any_descriptor_it_refuses_one_channel_and_goes_on(gateway, ticket, tmp_path, monkeypatch):
+    context, dealer = slow_client(ticket)
+    with bind(str(tmp_path / "node")):
+        with monkeypatch.context() as patch:
+            patch.setattr(socket, "socket", Mock(side_effect=OSError(errno.EMFILE, "Too many open files")))
+            dealer.send_multipart([b"O", b"1", b"node"])
+            assert dealer.poll(PATIENCE * 1000)
+            assert dealer.recv_multipart()[:2] == [b"L", b"1"]
+        dealer.send_multipart([b"O", b"2", b"node"])
+        eventually(lambda: gateway.links)
     context.destroy(linger=0)
 
 

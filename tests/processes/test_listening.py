@@ -10,6 +10,7 @@ import subprocess
 import sys
 import threading
 import time
+from contextlib import ExitStack
 from pathlib import Path
 
 import psutil
@@ -165,18 +166,22 @@ def test_its_executors_can_be_reached_after_a_second_start_on_its_state(alone, t
             assert cb.function(lambda: 1, name="one")().get(PATIENCE) == 1
 
 
-def test_strangers_that_take_all_descriptors_of_the_gateway_do_not_end_it(alone):
-    with cb.up(executors=(1, 1), listen=ANYWHERE) as owner, cb.connect(owner.key_file) as far:
+def test_a_gateway_whose_descriptors_strangers_have_taken_has_some_for_its_clients(alone):
+    with (
+        cb.up(executors=(1, 1), listen=ANYWHERE) as owner,
+        cb.connect(owner.key_file) as far,
+        ExitStack() as crowd,
+    ):
         processes = map(psutil.Process, processes_of(directory_of(owner)))
         (gateway,) = [each for each in processes if each.net_connections("tcp")]
         one = cb.function(lambda: 1, name="one", retries=0)
+        gateway.rlimit(psutil.RLIMIT_NOFILE, (64, 64))
+        for _ in range(80):
+            crowd.enter_context(socket.create_connection(("127.0.0.1", int(far.address.split(":")[-1]))))
+        eventually(lambda: gateway.num_fds() == 64)
+        assert one().get(PATIENCE) == 1
         far.put("k", 1)
-        limits = gateway.rlimit(psutil.RLIMIT_NOFILE)
-        free = next(fd for fd in itertools.count() if not os.path.lexists(f"/proc/{gateway.pid}/fd/{fd}"))
-        gateway.rlimit(psutil.RLIMIT_NOFILE, (free, limits[1]))
-        assert one().exception(PATIENCE) is not None
-        gateway.rlimit(psutil.RLIMIT_NOFILE, limits)
-        assert (far.get("k"), one().get(PATIENCE)) == (1, 1)
+        assert far.get("k") == 1
 
 
 # ---------------------------------------------------------------- where it cannot listen

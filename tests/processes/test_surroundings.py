@@ -179,9 +179,22 @@ assert cb.get("0") == cb.get(str(key - 1)) == value
 """
 
 
-def test_a_store_with_few_addresses_refuses_puts_and_keeps_its_keys(tmp_path):
-    before = "import resource; resource.setrlimit(resource.RLIMIT_AS, (800 << 20, -1))"
-    works(tmp_path, before=before, options="executors=1", after=FILLING.format(said="ulimit -v"))
+FEW_ADDRESSES = {
+    "before": "import resource; resource.setrlimit(resource.RLIMIT_AS, (800 << 20, -1))",
+    "OPENBLAS_NUM_THREADS": "1",  # each takes some, and there may be many cores
+    "MALLOC_ARENA_MAX": "2",
+}
+
+
+@pytest.mark.parametrize("more", ["", "disk_limit=2 << 30"])
+def test_a_store_with_few_addresses_refuses_puts_and_keeps_its_keys(more, tmp_path):
+    works(tmp_path, options=f"executors=1, {more}", after=FILLING.format(said="ulimit -v"), **FEW_ADDRESSES)
+
+
+def test_and_opens_again_what_it_has_kept(tmp_path):
+    options = "executors=1, state_dir='state', durability='memory', store_memory=8 << 20"
+    again = f"cb.down(); cb.up({options}); assert cb.get('0') == value; cb.delete('0')"
+    works(tmp_path, options=options, after=FILLING.format(said="ulimit -v") + again, **FEW_ADDRESSES)
 
 
 def test_so_does_one_that_cannot_import_what_it_spills_with(tmp_path):

@@ -49,6 +49,8 @@ class Exchange:
         """Of the ring by which changes are told."""
         self.afar: dict[PeerName, None] = {}
         """The stores on other hosts."""
+        self.together: list[PeerName] = []
+        """As of the ring's present `Members`."""
         self._resend_ms = resend_ms
         self._entry = entry
         self._seq = seq

@@ -11,9 +11,9 @@ the replication factor says are its *owners* (Karger et al., "Consistent Hashing
 or leaves changes no order but by its own place in it, and an arc can be compared, handed over and repaired
 as a whole. A member's points follow from its *seat*: that is its name, unless it has taken another's place.
 
-Members that can be cut off *together* do not have all copies of an arc: the first other one in its order
+But members that can be cut off *together* do not have all copies of an arc: the first other one in its order
 moves up to the second place, as a replica goes to another rack (Shvachko et al., "The Hadoop Distributed
-File System", MSST 2010, section III.B).
+File System", MSST 2010, section III.B). Then, too, no owner loses an arc by another's leaving.
 """
 
 from __future__ import annotations

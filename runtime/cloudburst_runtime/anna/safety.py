@@ -7,8 +7,8 @@ one while it is an owner. A key with one owner is safe once that has it.
 Two would do against a crash. But a put has to hear of each deletion that was acknowledged before it, and a
 deletion of each put: so their owners have to overlap (Gifford, "Weighted Voting for Replicated Data", SOSP
 1979). What an atomic call publishes waits for all owners: one that lacks it might end it with a deletion that
-counts as earlier. And stores on other hosts may all be cut off at once, so they are not enough among
-themselves, if the key has another owner.
+counts as earlier. And stores that may end together (`Members.together`) are not enough among themselves,
+if the key has another owner.
 """
 
 from __future__ import annotations
@@ -116,15 +116,15 @@ class Safety:
         if for_all or having in (0, len(partners)):
             return having == len(partners)
         is_most = 2 * having >= len(partners) if self._owns(key) else 2 * having > len(partners)
-        return is_most and not self._is_only_afar(key, seq, partners)
+        return is_most and not self._may_end_at_once(key, seq, partners)
 
-    def _is_only_afar(self, key: str, seq: int, partners: tuple[PeerName, ...]) -> bool:
-        """Whether the key has owners on the runtime's host, and none of them has the change."""
-        afar = self._exchange.afar
-        if self._replica.name not in afar and self._owns(key):
+    def _may_end_at_once(self, key: str, seq: int, partners: tuple[PeerName, ...]) -> bool:
+        """Whether those that may end together are the only owners that have the change, though not all."""
+        together = self._exchange.together
+        if not together or (self._replica.name not in together and self._owns(key)):
             return False
-        near = [name for name in partners if name not in afar]
-        return bool(near) and not any(self._exchange.has(name, key, seq) for name in near)
+        others = [name for name in partners if name not in together]
+        return bool(others) and not any(self._exchange.has(name, key, seq) for name in others)
 
     def _unsafe(self, keys: Iterable[str]) -> list[tuple[str, int]]:
         """The keys whose last change only this store may have."""

@@ -268,7 +268,7 @@ class StoreCore(Surveyor):
         self.owners = owners
         self.replica.records.recounted = bool(ring.heirs)
         others = [name for name in ring.live if name != self.name]
-        self.exchange.epoch = ring.epoch
+        self.exchange.epoch, self.exchange.together = ring.epoch, ring.current.together
         self.exchange.meet(others, ring.afar)
         self.reconciler.begin(owners)
         effects = self.safety.tell_anew(ring, partial(self._is_unsure, before or owners))

@@ -88,8 +88,8 @@ SAVE_MILLISECONDS_MAX = 4_000
 GATEWAY_SECONDS_MAX = 60.0
 GATEWAYS_MAX = 100
 """So many are forked, one after the other: what ends each of them at once is not to go on for ever."""
-GATEWAY_PAUSE_MS, GATEWAY_PAUSES = 1_000.0, 10
-"""Before another is tried, if one did not come to listen: so long for each so far, and so many times as long
+GATEWAY_PAUSE_MS, GATEWAY_PAUSE_FACTOR = 1_000.0, 10
+"""Before another is tried, if one did not come to listen: so long for each such, and so many times as long
 as it took, for nothing else is served meanwhile."""
 
 
@@ -133,7 +133,7 @@ class Supervisor:
         self.ceiling = Ceiling(config) if config.executor_memory_bytes else None
         self.undemanded = config.preload_on_demand
         self.gateways_left = GATEWAYS_MAX if config.listen else 0
-        self.gateway_due = 0.0
+        self.gateway_failures, self.gateway_due = 0, 0.0
         self.hub = Hub(directory, Hello(SUPERVISOR, SUPERVISOR, os.getpid()))
         self.wakeup_r, self.wakeup_w = os.pipe()
         os.set_blocking(self.wakeup_w, False)
@@ -173,11 +173,7 @@ class Supervisor:
         stores, state = FOR_STORES if config.stores_max > 1 else (), FOR_STATE if config.state_dir else ()
         _preload((*PRELOADED, *stores, *state))
         self._start_node()
-        try:
-            trouble = self._start_gateway() if config.listen else None
-        except OSError as error:
-            trouble = unforked(error)
-        if trouble is not None:
+        if config.listen and (trouble := self._start_gateway()) is not None:
             self._refuse(trouble)
         self._report_ready()
         if config.preload:
@@ -219,13 +215,14 @@ class Supervisor:
     def _start_gateway(self) -> str | None:
         """Wait until it listens, for whoever starts a runtime may ask at once where; else say why not."""
         self.gateways_left -= 1
-        mine, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
-        with theirs:
-            try:
+        try:
+            mine, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
+            with theirs, contextlib.ExitStack() as failing:
+                failing.enter_context(mine)
                 pid = self._fork(GATEWAY, lambda: self._run_gateway(theirs, mine))
-            except OSError:
-                mine.close()
-                raise
+                failing.pop_all()
+        except OSError as error:
+            return f"{unforked(error)} ({error})"
         mine.settimeout(GATEWAY_SECONDS_MAX)  # what was preloaded may have had a thread amid a lock
         try:
             with mine.makefile() as lines:
@@ -248,19 +245,14 @@ class Supervisor:
             return inf
         if (began := now_ms()) < self.gateway_due:
             return self.gateway_due - began
-        try:
-            trouble = self._start_gateway()
-        except OSError as error:  # what is on this host goes on
-            trouble = str(error)
-        outcome = "another listens" if trouble is None else f"there is no other for now: {trouble.strip()}"
-        if trouble is None or not self.gateway_due:
-            _log(f"the gateway has ended, and {outcome}")
-        if trouble is None:
-            self.gateway_due = 0.0
+        if (trouble := self._start_gateway()) is None:
+            _log("the gateway has ended, and another listens")
+            self.gateway_failures = 0
             return inf
-        pause_ms = GATEWAY_PAUSE_MS * (GATEWAYS_MAX - self.gateways_left) + GATEWAY_PAUSES * (
-            now_ms() - began
-        )
+        if not self.gateway_failures:
+            _log(f"the gateway has ended, and there is no other for now: {trouble.strip()}")
+        self.gateway_failures += 1
+        pause_ms = GATEWAY_PAUSE_MS * self.gateway_failures + GATEWAY_PAUSE_FACTOR * (now_ms() - began)
         self.gateway_due = now_ms() + pause_ms
         return pause_ms
 

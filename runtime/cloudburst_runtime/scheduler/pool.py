@@ -334,7 +334,7 @@ class Pool:
 
     def missed(self) -> list[Executor]:
         """Those that are leaving, if calls wait behind a blocked one and no other executor may be started."""
-        if len(self.executors) < self.maximum:
+        if len(self.executors) < self.most():
             return []
         leaving = [e for e in self.executors.values() if e.phase == LEAVING]
         return (
@@ -344,7 +344,10 @@ class Pool:
     # ------------------------------------------------------------ load
 
     def most(self) -> int:
-        """How many there can be: while starts fail, as at a limit on processes, no more than there are."""
+        """How many there can be: while starts fail, as at a limit on processes, no more than there are.
+
+        Failures count until `broken` finds them old, which is asked before any further start.
+        """
         return max(1, len(self.ready())) if len(self._failures) > RETRIES_MAX else self.maximum
 
     def all_waited_at(self) -> Millis | None:

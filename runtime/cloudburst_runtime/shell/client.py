@@ -436,7 +436,7 @@ class ClientShell:
         is_done = (
             self.loop.wait(done, deadline) if self.waits is None else self.waits.wait(done, deadline, of)
         )
-        return is_done or self.loop.wait_on(done, deadline)
+        return is_done or self.loop.make_up(done, deadline)
 
     def turn_is_due(self) -> bool:
         """Whether an event loop should turn for the sake of others, after what was awaited had come at once.

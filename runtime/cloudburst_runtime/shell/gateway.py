@@ -389,8 +389,10 @@ class Gateway:
 
     def _connect(self, effect: Connect) -> None:
         sock = None
+        spare_files.refill()
+        spare_files.make_room()  # strangers may have all descriptors
         try:
-            sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)  # strangers may have all descriptors
+            sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
             sock.connect(os.path.join(self.directory, effect.peer))
         except OSError:
             if sock is not None:

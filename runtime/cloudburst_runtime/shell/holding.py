@@ -336,7 +336,10 @@ RETURNING = Returning(HOLDING)
 
 def as_store() -> None:
     """Let a store reach shared memory, but no more arenas than it has descriptors for: it keeps those of
-    writers that are gone, and who reads from it gets them, too. Further writers send their bytes."""
+    writers that are gone, and who reads from it gets them, too. Further writers send their bytes.
+
+    From now on it has `spare_files`, too.
+    """
     install()
     HOLDING.arenas_max = os.sysconf("SC_OPEN_MAX") // DESCRIPTORS_PER_ARENA
     spare_files.put_aside()  # afterwards: it raises the limit, and readers keep the lower one

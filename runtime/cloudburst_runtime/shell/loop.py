@@ -40,8 +40,8 @@ from cloudburst_runtime.wire import UNENCODABLE
 REPORT_MS = 100.0
 """How often the background thread reports of user code that still runs."""
 
-STOOD_MS = 500.0
-"""No wait ends so late in a process that runs."""
+STOOD_MS_MIN, MADE_UP_MS_MAX = 10.0, 500.0
+"""A wait that ends so late has been held up; so much of that is made up for."""
 
 DOZES_MS = 0.1
 """A peer that has answered no longer ago is up at once: rung before a message is made, it would find nothing,
@@ -466,13 +466,14 @@ class Loop:
             if guard is not None:
                 guard.end()
 
-    def wait_on(self, done: Callable[[], bool], deadline: float | None) -> bool:
-        """After a `wait` in vain: a little longer, if it ended so late that this process has stood still.
+    def make_up(self, done: Callable[[], bool], deadline: float | None) -> bool:
+        """After a `wait` in vain that ended late, as this process stood still: as long again, within bounds.
 
         It has not looked since; and after ^Z or ``docker pause`` those who answer may have stood, too.
         """
         now = now_ms()
-        return deadline is not None and now > deadline + STOOD_MS and self.wait(done, now + STOOD_MS)
+        late_ms = 0.0 if deadline is None else now - deadline
+        return late_ms > STOOD_MS_MIN and self.wait(done, now + min(late_ms, MADE_UP_MS_MAX))
 
     def _guard(self) -> Interrupts | None:
         """Begin a section that interrupts do not cut; None if this thread is not interrupted."""

@@ -165,7 +165,7 @@ class Requests:
             self._loop.post(event)
             deadline = None if timeout is None else now_ms() + timeout * 1000
             done = partial(answers.__contains__, req)
-            if not (self._loop.wait(done, deadline) or self._loop.wait_on(done, deadline)):
+            if not (self._loop.wait(done, deadline) or self._loop.make_up(done, deadline)):
                 self._client.check()
                 raise CallTimeout(
                     f"the runtime at {self._client.address} gave no answer within {timeout:g} s"

@@ -35,12 +35,13 @@ NEW_NAME, LOCK_NAME, ASIDE_PREFIX = "new.mdb", "cloudburst-nb.lock", "damaged-"
 MAP_BYTES_MIN = 1 << 30
 """The file may become so large before the map, which only takes addresses, must grow."""
 MAP_ONE_IN = 16
-"""But at first it takes no more of the addresses that there are."""
+"""But beyond the file it takes at first no more of the addresses that there are (``ulimit -v``)."""
 PAGE_BYTES = 4096
 PID_BYTES_MAX = 20
 SLACK_BYTES = 1 << 22
 """What a file that has reached its limit may take more, so that something can be deleted."""
 FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
+OVER_LIMIT = "over the limit"
 COPY_RECORDS_MAX = 10_000
 
 
@@ -109,9 +110,10 @@ class LmdbStorage:
     def _open(self, path: str) -> lmdb.Environment:
         size = os.path.getsize(path) if os.path.exists(path) else 0
         limit = self._bytes_max + SLACK_BYTES if self._bytes_max is not None else 0
+        ahead_max = memory.addresses() // MAP_ONE_IN
         return lmdb.open(
             path,
-            map_size=max(limit or min(MAP_BYTES_MIN, memory.addresses() // MAP_ONE_IN), 2 * size),
+            map_size=min(max(limit or MAP_BYTES_MIN, 2 * size), size + ahead_max),
             subdir=False,
             mode=0o600,
             sync=self._sync,
@@ -162,8 +164,9 @@ class LmdbStorage:
             try:
                 used = self._commit(changes, bytes_max, leeway)
                 break
-            except lmdb.MapFullError:
-                if bytes_max is not None:
+            except lmdb.MapFullError as error:
+                is_short = self._env.info()["map_size"] < (bytes_max or 0) + SLACK_BYTES
+                if bytes_max is not None and (error.args == (OVER_LIMIT,) or not is_short):
                     raise self._full(f"it may have {bytes_max} bytes") from None
                 self._grow_map()
             except lmdb.Error as error:
@@ -202,7 +205,7 @@ class LmdbStorage:
                 # What no limit refuses splits pages, which would make room for new records without end.
                 is_far_over = after > bytes_max + SLACK_BYTES
                 if after > before or (is_far_over and records > records_before):
-                    raise lmdb.MapFullError("over the limit")
+                    raise lmdb.MapFullError(OVER_LIMIT)
             is_exempt = leeway is Leeway.ALL or (after <= before and written <= PAGE_BYTES)
             copied = min(before, touched * PAGE_BYTES)
             if not is_exempt and not self._has_room(max(after, before + written), copied, leeway):
