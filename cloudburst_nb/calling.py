@@ -125,6 +125,8 @@ class Caller(Connection):
         check_arguments(args, kwargs, node_args)
         if type(urgent) is not bool:
             raise TypeError(f"urgent is True or False, not {urgent!r:.80}")
+        if runtimes.state.made and kind == "function":
+            runtimes.call_in([name])
         runtimes.settle(self)
         level = None if consistency is None else Consistency.parse(consistency).value
         if (

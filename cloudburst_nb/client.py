@@ -32,7 +32,7 @@ from cloudburst_nb.pipeline import Dag
 from cloudburst_nb.replication import Stores
 from cloudburst_nb.status import Status
 from cloudburst_nb.storing import Keys, check_prefix
-from cloudburst_runtime import inplace, messages
+from cloudburst_runtime import messages
 from cloudburst_runtime.errors import check_name
 from cloudburst_runtime.messages import DagSpec
 from cloudburst_runtime.shell.ticket import Ticket
@@ -164,8 +164,8 @@ class Client(Futures, Keys, Stores):
         25
         """
         check_name(name, "function")
-        if inplace.home:
-            runtimes.call_in([name])
+        if (own := runtimes.made_here(name)) is not None:
+            return own
         runtimes.settle(self)
         spec = self._shell.ask(lambda req: messages.Describe(req, "function", name)).function
         known = runtimes.state.known.get(name)

@@ -167,6 +167,8 @@ def function_name(part: Any) -> str:
     if isinstance(part, str):
         return check_name(part, "function")
     if is_cloud_function(part):
+        if hasattr(part, "_publish"):
+            part._publish()
         return str(part.name)
     if isinstance(part, tuple):
         raise TypeError(f"functions side by side are written as a list, [a, b], not as a tuple: {part!r:.80}")

@@ -85,7 +85,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
     """
 
     # Not in its ``__dict__``, which `functools.wraps` copies: a client cannot travel.
-    __slots__ = ("_home", "_in_place", "_pack_again", "_packed", "_uses")
+    __slots__ = ("_home", "_in_place", "_own", "_pack_again", "_packed", "_uses")
 
     def __init__(self, packed: Packed, pack_again: Callable[[], Packed] | None = None) -> None:
         self._home: Client | None = None
@@ -93,6 +93,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
         """One for each call that has taken its name and is not submitted yet: see `runtimes.introduce`."""
         self._version = 0
         self._copy_of = ""
+        self._is_published = False
         self._given_to: runtimes.Given | None = None
         """The last DAG that was defined with it."""
         self._imported = bool(inplace.home) and _amid_import()
@@ -103,6 +104,8 @@ class CloudFunction(Composable, Generic[P, T_co]):
         self._packed = packed
         self._pack_again = pack_again
         self._in_place: Any = None
+        self._own: CloudFunction | None = None
+        """Of one that a call has made, what its calls go to. Then it is never registered itself."""
         spec = packed.spec
         self.name = spec.name
         self.source = spec.source
@@ -124,6 +127,10 @@ class CloudFunction(Composable, Generic[P, T_co]):
     def _twin(self) -> CloudFunction[P, T_co]:
         """The same once more, not registered."""
         return CloudFunction(self._packed, self._pack_again)
+
+    def _publish(self) -> None:
+        """It is to be in a DAG, which goes by its name."""
+        runtimes.publish(self)
 
     @property
     def __cloudburst_raw__(self) -> Any:
@@ -191,7 +198,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
         try:
             name, client, state = self.name, self._home, runtimes.state
             is_due = name is not self.name or state.pending or self._packed.missing  # a thread may rename it
-            if is_due or client is None or client is not state.current:
+            if is_due or state.bars or client is None or client is not state.current:
                 if self._imported:
                     return self._run_here(args, kwargs)
                 client = runtimes.ensure()
@@ -326,7 +333,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
         made: CloudFunction[P, T_co] = CloudFunction(self._packed_as(name), self._pack_again)
         made._rename(name)  # also what is packed again
         made._copy_of = self.name
-        runtimes.announce(made)
+        runtimes.announce_named(made)
         return made
 
     def _packed_as(self, name: str) -> Packed:
@@ -365,6 +372,10 @@ class CloudFunction(Composable, Generic[P, T_co]):
         Calls go by name, and mean the newest definition. So if another one has the name since, that is
         registered: this one would be a later version than its successor, and take its place for all.
         """
+        if self._own is not None:
+            name = self._own._settle(client)
+            self._version = self._own._version
+            return name
         with runtimes.state.lock:
             newest = self._newest()
             client._adopt(newest)
@@ -374,7 +385,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
 
     def _newest(self) -> CloudFunction:
         """The one that its calls mean."""
-        return runtimes.state.known.get(self.name, self)
+        return runtimes.state.known.get(self.name, self) if self._own is None else self._own._newest()
 
     @contextlib.contextmanager
     def _in_use(self, client: Client) -> Iterator[str]:
@@ -461,7 +472,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
         >>> square.stats().calls, square.stats().errors
         (1, 0)
         """
-        return runtimes.ensure()._journal.of(self.name)
+        return runtimes.ensure()._journal.of((self._own or self).name)
 
     def _current_packed(self) -> Packed:
         """What to register now: packed again if something was missing when it was defined."""

@@ -114,9 +114,10 @@ def function(
         one ``def`` or ``class`` makes, in a loop or in a function, exist side by side, each with what it has
         captured: the last one has the name, which DAGs follow, and an earlier one gets its own, such as
         ``"scale_1"``, when it is used again. One that is made while a call or a `map` of that is being sent,
-        or while that is in another thread's DAG, gets its own at once. So does what a cloud function makes; a
-        function is registered under the bare name as well if that is given here, or is then named in a DAG
-        or to `get_function`. Classes of a loop at the top level replace each other if they inherit ``run``.
+        or while that is in another thread's DAG, gets its own at once; so do closures and classes that are
+        made in an executor. A function that a call has made is that very one when it is called; others find
+        it by its name if that is given here, or once it is in a DAG. Classes of a loop at the top level
+        replace each other if they inherit ``run``.
     retries
         How often a call is run again when its executor was lost: it runs at least once, and may run twice.
         Exceptions of user code are not retried.

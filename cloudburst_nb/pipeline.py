@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from cloudburst_nb import runtimes
 from cloudburst_nb.dag import graph_of
@@ -21,7 +21,24 @@ if TYPE_CHECKING:
 
 def defined(name: str) -> Dag:
     """The DAG of that name in the runtime of this process: as what a DAG travels inside functions."""
+    if runtimes.is_barred():
+        return cast("Dag", _Unreached(name))
     return runtimes.ensure().get_dag(name)
+
+
+class _Unreached:
+    """A DAG in a replay: only to use it takes a runtime."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+
+    def __getattr__(self, attribute: str) -> Any:
+        if attribute.startswith("_"):
+            raise AttributeError(attribute)
+        return getattr(runtimes.ensure().get_dag(self.name), attribute)
+
+    def __call__(self, *args: Any, **kwargs: Any) -> Any:
+        return runtimes.ensure().get_dag(self.name)(*args, **kwargs)
 
 
 class Dag:

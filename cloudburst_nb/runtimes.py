@@ -14,6 +14,7 @@ import sys
 import threading
 import weakref
 from collections.abc import Callable, Iterable, Iterator
+from types import FunctionType
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 from cloudburst_nb.capturing import by_reference, definition_of
@@ -27,6 +28,9 @@ if TYPE_CHECKING:
     from cloudburst_nb.packaging import Packed
     from cloudburst_runtime.launch.local import LocalRuntime
     from cloudburst_runtime.messages import DagSpec
+
+OWN_NAME_MAX = 50
+"""So many characters of a name are in that of its twin, which has to be a name, too."""
 
 
 class Given(NamedTuple):
@@ -62,9 +66,8 @@ class State:
     aside
         Bound classes, and functions of a loop, whose name another one has since, by the name that they get if
         they are used again.
-    twins
-        In an executor, by the bare name of what a function has made there: that function's name, and what is
-        registered under the bare one if it uses that.
+    made
+        In an executor, by the name that it was defined with: the call that has last made one, and that.
     followed
         By a name that such a one has lost: the last DAG that it was given to.
     ended
@@ -84,7 +87,7 @@ class State:
         self.unbound: set[str] = set()
         self.dags: dict[str, DagSpec] = {}
         self.aside: weakref.WeakValueDictionary[str, CloudFunction] = weakref.WeakValueDictionary()
-        self.twins: dict[str, tuple[str, CloudFunction]] = {}
+        self.made: dict[str, tuple[object, CloudFunction]] = {}
         self.followed: dict[str, Given] = {}
         self.ended = ""
         self.detached: list[LocalRuntime] = []
@@ -154,6 +157,11 @@ def pass_bars() -> None:
         bar.refuse()
 
 
+def is_barred() -> bool:
+    """Whether this thread is."""
+    return _bar_here() is not None
+
+
 def _bar_here() -> Bar | None:
     return next((bar for bar in state.bars[::-1] if threading.current_thread() not in bar.exempt), None)
 
@@ -195,7 +203,7 @@ def use(client: Client) -> None:
 
 def announce(made: CloudFunction) -> None:
     """A function was defined: register it now if there is a runtime and nothing is missing."""
-    if made._imported or _bar_here():  # whoever has called for the first has registered it
+    if made._imported or is_barred():  # whoever has called for the first has registered it
         return
     with state.lock:
         given = state.aside.get(made.name)
@@ -221,32 +229,42 @@ def introduce(made: CloudFunction, is_named: bool = False) -> None:
     steps aside instead: that call may have taken the name already. So it does if that is in another thread's
     DAG, which is not being defined anew. ``is_named``: its name was asked for.
     """
-    if _bar_here():
+    if is_barred():
         return
-    is_private = _is_of_a_call(made) and not is_named
+    if _is_of_a_call(made) and not is_named:
+        state.made[made.name] = inplace.call(), made
+        if _is_alike_anywhere(made.raw):
+            _give_own(made)
+            return
+        made._rename(f"{made.name}_of_{_executor()}")  # other executors run the same definition
     with state.lock:
-        if is_private:
-            _set_apart(made)
         former = state.known.get(made.name)
-        if former is not None and (is_private or _are_two(former._packed, made._packed, is_named)):
-            home, former._home = former._home, None  # calls that begin from now on wait for the lock
-            if former._uses or _is_of_another_thread(former._given_to):
-                former._home = home
-                _step_aside(made)
-                return
-            _step_aside(former)
-        announce(made)
+        _take_name(
+            made, former if former is not None and _are_two(former._packed, made._packed, is_named) else None
+        )
+
+
+def _take_name(made: CloudFunction, former: CloudFunction | None) -> None:
+    """`announce` it, beside the ``former`` one of its name; the lock is held."""
+    if former is not None:
+        home, former._home = former._home, None  # calls that begin from now on wait for the lock
+        if former._uses or _is_of_another_thread(former._given_to):
+            former._home = home
+            _step_aside(made)
+            return
+        _step_aside(former)
+    announce(made)
 
 
 def announce_named(made: CloudFunction) -> None:
     """`announce` a function whose name was asked for: whoever says a name means what has it now.
 
-    But a call that makes one means that very one, whatever other calls make meanwhile.
+    But a call that makes one means that very one when it calls it, whatever other calls make meanwhile.
     """
-    if _is_of_a_call(made):
-        bare = made.name
-        introduce(made)
-        call_in([bare])
+    if _is_of_a_call(made) and made._packed.spec.kind != "class":
+        state.made[made.name] = inplace.call(), made
+        _give_own(made)
+        publish(made)
     else:
         announce(made)
 
@@ -255,13 +273,36 @@ def _is_of_a_call(made: CloudFunction) -> bool:
     return bool(inplace.home) and not made._imported
 
 
-def _set_apart(made: CloudFunction) -> None:
-    """Other executors run the same definition, and other functions have namesakes: it gets a name of this
-    executor's. A twin keeps the bare one, should its maker use that; the lock is held."""
-    if made._packed.spec.kind != "class":
-        state.twins[made.name] = inplace.calls(), made._twin()
-    executor = inplace.executor.partition(".")[0]  # or a `state_dir` would have more with each start
-    made._rename(f"{made.name}_of_{executor}")
+def _is_alike_anywhere(raw: Any) -> bool:
+    """Whether it is a function that has nothing of the call that made it."""
+    return type(raw) is FunctionType and not (raw.__closure__ or raw.__defaults__ or raw.__kwdefaults__)
+
+
+def _executor() -> str:
+    """Its name without the count of starts, or a ``state_dir`` would have more functions with each."""
+    return inplace.executor.partition(".")[0]
+
+
+def _give_own(made: CloudFunction) -> None:
+    """Its calls go to a twin under a name of this executor's: other functions may make namesakes."""
+    own = made._own = made._twin()
+    own._uses = made._uses
+    own._rename(f"{made.name[:OWN_NAME_MAX]}_in_{_executor()}")
+    with state.lock:
+        _take_name(own, state.known.get(own.name))
+
+
+def publish(made: CloudFunction) -> None:
+    """What a call has made is wanted under its bare name, as by a DAG: register it so, once."""
+    if made._own is not None and not made._is_published:
+        made._is_published = True
+        announce(made._twin())
+
+
+def made_here(name: str) -> CloudFunction | None:
+    """What the call that runs in this executor has made under that name."""
+    call, made = state.made.get(name, (None, None))
+    return made if made is not None and call == inplace.call() else None
 
 
 def _is_of_another_thread(given: Given | None) -> bool:
@@ -320,13 +361,13 @@ def _free_name(name: str) -> str:
 
 
 def call_in(names: Iterable[str]) -> None:
-    """What has stepped aside, or was set apart, under one of these names is to be used."""
+    """What has stepped aside, or this call has made, under one of these names is to be used."""
     for name in names:
         bound = state.aside.pop(name, None)
         if bound is not None:
             announce(bound)
-        if name in state.twins and state.twins[name][0] == inplace.calls():
-            announce(state.twins.pop(name)[1])
+        if (made := made_here(name)) is not None:
+            publish(made)
 
 
 def note_given(dag: DagSpec, line: object) -> list[str]:

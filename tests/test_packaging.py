@@ -358,7 +358,7 @@ def test_a_call_amid_which_its_function_is_renamed_is_of_the_name_that_is_regist
             return name
 
     class Renaming:
-        pending = ()
+        pending = bars = ()
 
         @property
         def current(self) -> Client:

@@ -205,6 +205,7 @@ class Called(Entry, tag="call"):
     cell: int = 0
     pinned: dict[str, Kept] = {}
     level: str = "lww"
+    lineage: int = 0
 
 
 class Stored(Entry, tag="store"):

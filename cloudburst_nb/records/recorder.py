@@ -430,6 +430,7 @@ def _called(keeper: Keeper, index: int, opened: Opened, result: Result, at: floa
         opened.cell,
         {name: keeper.value(value) for name, value in call.pinned.items()},
         call.level,
+        call.lineage,
     )
 
 

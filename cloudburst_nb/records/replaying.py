@@ -289,7 +289,7 @@ class Replay:
         return found
 
     def _task(self, call: Called, step: KeptStep) -> Task:
-        header = Header(CLIENT, call.number, call.attempt, 0, [])
+        header = Header(CLIENT, call.number, call.attempt, 0, [], lineage=call.lineage)
         function, _, invalid, batching = call.nodes[step.node]
         task = Task(TaskId(CLIENT, call.number, call.attempt, step.node), header)
         task.ready_at = math.inf  # it has waited for no other: what fails to load is tried for each, as then

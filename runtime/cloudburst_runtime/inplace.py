@@ -70,6 +70,9 @@ asks: Callable[[str, Any], None] = lambda kind, keys: None  # noqa: E731
 calls: Callable[[], str] = lambda: ""  # noqa: E731
 """Is told when one of these makes calls, or waits for some; gives the name of the function that runs."""
 
+call: Callable[[], object] = lambda: None  # noqa: E731
+"""Gives what tells the call that runs here from all others."""
+
 lineage: Callable[[], int] | None = None
 """In a seeded runtime, gives `Header.lineage` for the next of these calls."""
 

@@ -337,6 +337,41 @@ def test_a_function_finds_by_name_what_it_has_made():
         return cb.get_function("scaled")(2).get()
 
     assert [finds(by).get(LIMIT) for by in (3, 4)] == [6, 8]
+    assert cb.gather(finds.map(range(40)), timeout=LIMIT) == list(range(0, 80, 2))
+
+
+def test_what_an_earlier_call_has_made_is_not_found_by_a_later_one():
+    def work():
+        @cb.function
+        def score():
+            return "inner"
+
+        return score().get()
+
+    cb.gather([cb.function(work)() for _ in range(4)], timeout=LIMIT)
+    cb.function(lambda: "the notebook's", name="score")
+    later = cb.function(lambda: cb.get_function("score")().get(), name="work")
+    assert set(cb.gather([later() for _ in range(8)], timeout=LIMIT)) == {"the notebook's"}
+
+
+def test_in_a_dag_of_a_call_its_functions_have_their_bare_names():
+    @cb.function
+    def builds(by):
+        @cb.function
+        def squared(x):
+            return x * x
+
+        scaled = cb.function(lambda factor, x: by * factor * x, name="scaled")
+        return cb.dag("built", squared >> scaled)(squared=[3], scaled=[2]).get(), cb.up().call(
+            "squared", (2,)
+        ).get()
+
+    assert builds(5).get(LIMIT) == (90, 4)
+
+
+def test_a_copy_that_a_call_has_made_is_its_own():
+    job = cb.function(lambda i: cb.function(times(i)).copy("x" * 250)(1).get(), name="job")
+    assert cb.gather(job.map(range(40)), timeout=LIMIT) == list(range(40))
 
 
 def test_an_expression_may_bind_a_class_twice():

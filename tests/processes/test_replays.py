@@ -591,3 +591,14 @@ def test_a_replay_leaves_the_runtime_alone_that_a_function_uses_past_its_library
     cb.down()
     outcome = replay_of(read(tmp_path / "r"))
     assert (len(outcome.skipped), outcome.divergences) == (1, [])
+
+
+def test_a_function_that_has_captured_a_dag_is_replayed_unless_it_calls_that(tmp_path: Path) -> None:
+    pipe = cb.dag("pipe", cb.function(increment))
+    may_call = cb.function(lambda x: x and pipe(x).get(), name="may_call")
+    with cb.record(tmp_path / "r"):
+        futures = [may_call(0), may_call(1)]
+        assert cb.gather(futures) == [0, 2]
+    assert cb.replay(futures[0]) == 0
+    with pytest.raises(RecordError, match="`cloudburst` parameter"):
+        cb.replay(futures[1])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import random
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -125,3 +126,15 @@ def test_calls_that_functions_make_draw_other_numbers_each_and_the_same_in_each_
     alone = nested_draws(1)
     assert len(set(alone)) == len(alone)
     assert nested_draws(2) == nested_draws(10) == alone
+
+
+def test_a_nested_call_is_replayed_with_its_numbers(tmp_path: Path) -> None:
+    def outer() -> tuple[float, float]:
+        with cb.record(tmp_path / "r"):
+            (future := cb.get_function("draw")()).get()
+        return future.get(), cb.replay(future)
+
+    with cb.up(executors=2, seed=1):
+        cb.function(lambda: random.random(), name="draw")
+        drawn, again = cb.function(outer)().get(60)
+    assert drawn == again

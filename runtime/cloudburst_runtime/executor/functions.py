@@ -40,6 +40,12 @@ def versions_of(task: Task) -> list[tuple[str, int]]:
     return [(each.name, each.version) for each in functions_of(task)]
 
 
+def may_begin_elsewhere(task: Task) -> bool:
+    """Whether it only waits, and its call is tried again should this executor end."""
+    is_known = task.known is not None and task.function is not None
+    return task.state == "waiting" and is_known and not (task.header.one_chance or has_one_chance(task))
+
+
 def has_one_chance(task: Task) -> bool:
     """Whether its result would be lost, or late, should the next one in its row crash or stay in C."""
     assert task.known is not None

@@ -63,6 +63,7 @@ class Calling:
         self.heard = 0
         self.nested: list[Nest | TooDeep] = []
         inplace.seen, inplace.level, inplace.is_calling = self._seen, sandbox.level, board.names
+        inplace.call = lambda: [task.id for task in sandbox.tasks[:1]]
         inplace.calls, inplace.waits = self._note_calls, self._note_waiting
         inplace.can_suspend, inplace.inline = partial(suspension.is_possible, sandbox), self._inline
 

@@ -29,6 +29,7 @@ from cloudburst_runtime.executor import fusion, runner, stealing, suspension
 from cloudburst_runtime.executor.catalog import FunctionKey
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.decodings import Decodings
+from cloudburst_runtime.executor.functions import may_begin_elsewhere
 from cloudburst_runtime.executor.library import AFTERWARDS, UserLibrary
 from cloudburst_runtime.executor.loading import with_imports
 from cloudburst_runtime.executor.operations import place_of
@@ -118,7 +119,7 @@ DECODED_SHARE = 1 / 8
 UNHEARD = 0
 """The number of operations whose replies nobody waits for."""
 
-LEAKED = "functions have left too many files open in it"
+LEAKED = "it has no descriptor to spare; functions may have left too many files open"
 
 CANCELLED = Failure("CallCancelled", "the call that this thread belongs to was cancelled")
 
@@ -466,16 +467,16 @@ class ExecutorProcess:
             self._rests_at = None
             self._garbage.give_back()
         self._tell_if_due(now)
-        if descriptors.shortage(descriptors.TO_SPARE):
+        if descriptors.shortage():
             self._mend_leak(now)
 
     def _mend_leak(self, now: Millis) -> None:
         """Without descriptors nobody can connect, and would wait for ever: another is to take this place."""
         gc.collect()
-        if not descriptors.shortage(descriptors.TO_SPARE):
+        if not descriptors.shortage():
             return
         with self.loop.lock:
-            if self.todo or self.hub.backlogs or any(t.state != "waiting" for t in self.core.tasks.values()):
+            if self.todo or self.hub.backlogs or not all(map(may_begin_elsewhere, self.core.tasks.values())):
                 self._rests_at = now + heap.REST_MS
                 return
             self._give_up(LEAKED)
