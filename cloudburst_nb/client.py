@@ -105,7 +105,8 @@ class Client(Futures, Keys, Stores):
 
     def _adopted(self, made: CloudFunction) -> CloudFunction:
         with runtimes.state.lock:
-            self._adopt(made)
+            if made._own is None or self is not runtimes.state.current:  # else its twins are here
+                self._adopt(made)
         return made
 
     def _adopt(self, made: CloudFunction) -> None:
@@ -167,7 +168,12 @@ class Client(Futures, Keys, Stores):
         if (own := runtimes.made_here(name)) is not None:
             return own
         runtimes.settle(self)
-        spec = self._shell.ask(lambda req: messages.Describe(req, "function", name)).function
+        try:
+            spec = self._shell.ask(lambda req: messages.Describe(req, "function", name)).function
+        except FunctionNotFound:
+            if name not in runtimes.state.made:
+                raise
+            return runtimes.state.made[name][1]  # an earlier call's, such as an `__init__`
         known = runtimes.state.known.get(name)
         if known is not None and known._home is self and known._version == spec.version:
             return known

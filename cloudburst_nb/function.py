@@ -85,7 +85,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
     """
 
     # Not in its ``__dict__``, which `functools.wraps` copies: a client cannot travel.
-    __slots__ = ("_home", "_in_place", "_own", "_pack_again", "_packed", "_uses")
+    __slots__ = ("_bare", "_home", "_in_place", "_own", "_pack_again", "_packed", "_uses")
 
     def __init__(self, packed: Packed, pack_again: Callable[[], Packed] | None = None) -> None:
         self._home: Client | None = None
@@ -93,7 +93,6 @@ class CloudFunction(Composable, Generic[P, T_co]):
         """One for each call that has taken its name and is not submitted yet: see `runtimes.introduce`."""
         self._version = 0
         self._copy_of = ""
-        self._is_published = False
         self._given_to: runtimes.Given | None = None
         """The last DAG that was defined with it."""
         self._imported = bool(inplace.home) and _amid_import()
@@ -106,6 +105,8 @@ class CloudFunction(Composable, Generic[P, T_co]):
         self._in_place: Any = None
         self._own: CloudFunction | None = None
         """Of one that a call has made, what its calls go to. Then it is never registered itself."""
+        self._bare: CloudFunction | None = None
+        """And what is registered under its name, once that is wanted."""
         spec = packed.spec
         self.name = spec.name
         self.source = spec.source
@@ -127,6 +128,10 @@ class CloudFunction(Composable, Generic[P, T_co]):
     def _twin(self) -> CloudFunction[P, T_co]:
         """The same once more, not registered."""
         return CloudFunction(self._packed, self._pack_again)
+
+    def _is_in_its_module(self) -> bool:
+        in_module = variables_of(sys.modules.get(self.__module__)).get(getattr(self, "__name__", ""))
+        return in_module is self
 
     def _publish(self) -> None:
         """It is to be in a DAG, which goes by its name."""
@@ -373,9 +378,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
         registered: this one would be a later version than its successor, and take its place for all.
         """
         if self._own is not None:
-            name = self._own._settle(client)
-            self._version = self._own._version
-            return name
+            return self._own._settle(client)
         with runtimes.state.lock:
             newest = self._newest()
             client._adopt(newest)
@@ -401,13 +404,18 @@ class CloudFunction(Composable, Generic[P, T_co]):
     def version(self) -> int:
         """1, 2, … : each registration under the same name makes a new one."""
         client = runtimes.ensure()
-        self._settle(client)
-        return self._version
+        self._registered._settle(client)
+        return self._registered._version
+
+    @property
+    def _registered(self) -> CloudFunction:
+        """What has its versions."""
+        return self._bare or self._own or self
 
     @property
     def waits_for(self) -> tuple[str, ...]:
         """Names that it uses and that did not exist when it was defined: until its first use it waits."""
-        return () if self._version else tuple(self._packed.missing)
+        return () if self._registered._version else tuple(self._packed.missing)
 
     def versions(self) -> dict[int, str]:
         """The versions that the runtime keeps, by number, each with its text; at most the last 50.
@@ -424,7 +432,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
         """
         client = runtimes.ensure()
         self._settle(client)
-        return client._versions(self.name)
+        return client._versions(self._registered.name)
 
     @refusing
     def rollback(self, version: int | None = None) -> int:
@@ -456,7 +464,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
         """
         client = runtimes.ensure()
         self._settle(client)
-        spec = client._earlier(self.name, version)
+        spec = client._earlier(self._registered.name, version)
         self._take(unpack(spec))
         self._home = None
         runtimes.announce(self)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any
 
 from cloudburst_nb import runtimes
 from cloudburst_nb.dag import graph_of
@@ -22,23 +22,8 @@ if TYPE_CHECKING:
 def defined(name: str) -> Dag:
     """The DAG of that name in the runtime of this process: as what a DAG travels inside functions."""
     if runtimes.is_barred():
-        return cast("Dag", _Unreached(name))
+        return _Unreached(name)
     return runtimes.ensure().get_dag(name)
-
-
-class _Unreached:
-    """A DAG in a replay: only to use it takes a runtime."""
-
-    def __init__(self, name: str) -> None:
-        self.name = name
-
-    def __getattr__(self, attribute: str) -> Any:
-        if attribute.startswith("_"):
-            raise AttributeError(attribute)
-        return getattr(runtimes.ensure().get_dag(self.name), attribute)
-
-    def __call__(self, *args: Any, **kwargs: Any) -> Any:
-        return runtimes.ensure().get_dag(self.name)(*args, **kwargs)
 
 
 class Dag:
@@ -195,3 +180,15 @@ class Dag:
         names = self.functions
         edges = ", ".join(f"{names[source]}→{names[target]}" for source, target in self._spec.edges)
         return f"<cloud DAG {self.name}: {edges or ', '.join(names) or 'nothing is drawn yet'}>"
+
+
+class _Unreached(Dag):
+    """One in a replay, which is looked up when it is used: that takes a runtime."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+
+    def __getattr__(self, attribute: str) -> Any:
+        if attribute not in ("_client", "_spec", "functions"):
+            raise AttributeError(attribute)
+        return getattr(runtimes.ensure().get_dag(self.name), attribute)

@@ -46,6 +46,7 @@ class Bar(NamedTuple):
 
     exempt: set[threading.Thread]
     refuse: Callable[[], NoReturn]
+    defined: list[CloudFunction]
 
 
 class State:
@@ -141,14 +142,17 @@ def unsettled() -> Client:
 def barred(refuse: Callable[[], NoReturn]) -> Iterator[None]:
     """Within the block this thread, and those that begin, are refused the runtime: they replay a call.
 
-    What they define is not announced.
+    What they define is not announced; but afterwards, if it is of a module that they have imported.
     """
-    bar = Bar(set(threading.enumerate()) - {threading.current_thread()}, refuse)
+    bar = Bar(set(threading.enumerate()) - {threading.current_thread()}, refuse, [])
     state.bars.append(bar)
     try:
         yield
     finally:
         state.bars.remove(bar)
+        for made in bar.defined:
+            if made._is_in_its_module():
+                announce(made)
 
 
 def pass_bars() -> None:
@@ -160,6 +164,12 @@ def pass_bars() -> None:
 def is_barred() -> bool:
     """Whether this thread is."""
     return _bar_here() is not None
+
+
+def _is_held_back(made: CloudFunction) -> bool:
+    if (bar := _bar_here()) is not None:
+        bar.defined.append(made)
+    return bar is not None
 
 
 def _bar_here() -> Bar | None:
@@ -203,7 +213,7 @@ def use(client: Client) -> None:
 
 def announce(made: CloudFunction) -> None:
     """A function was defined: register it now if there is a runtime and nothing is missing."""
-    if made._imported or is_barred():  # whoever has called for the first has registered it
+    if made._imported or _is_held_back(made):  # whoever has called for the first has registered it
         return
     with state.lock:
         given = state.aside.get(made.name)
@@ -229,12 +239,14 @@ def introduce(made: CloudFunction, is_named: bool = False) -> None:
     steps aside instead: that call may have taken the name already. So it does if that is in another thread's
     DAG, which is not being defined anew. ``is_named``: its name was asked for.
     """
-    if is_barred():
+    if _is_held_back(made):
         return
     if _is_of_a_call(made) and not is_named:
-        state.made[made.name] = inplace.call(), made
+        earlier, state.made[made.name] = made_here(made.name), (inplace.call(), made)
         if _is_alike_anywhere(made.raw):
             _give_own(made)
+            if earlier is not None:
+                _succeed(earlier, made)
             return
         made._rename(f"{made.name}_of_{_executor()}")  # other executors run the same definition
     with state.lock:
@@ -292,11 +304,23 @@ def _give_own(made: CloudFunction) -> None:
         _take_name(own, state.known.get(own.name))
 
 
+def _succeed(earlier: CloudFunction, made: CloudFunction) -> None:
+    """One call has made both under one name: as elsewhere, the earlier one steps aside, or DAGs follow."""
+    if earlier._bare is not None:
+        publish(made)
+    elif earlier._own is not None and _are_two(earlier._packed, made._packed, False):
+        with state.lock:
+            earlier._rename(earlier._own.name)
+            if earlier.name in state.aside:
+                state.aside[earlier.name] = earlier
+            earlier._own = None
+
+
 def publish(made: CloudFunction) -> None:
     """What a call has made is wanted under its bare name, as by a DAG: register it so, once."""
-    if made._own is not None and not made._is_published:
-        made._is_published = True
-        announce(made._twin())
+    if made._own is not None and made._bare is None:
+        made._bare = made._twin()
+        announce(made._bare)
 
 
 def made_here(name: str) -> CloudFunction | None:

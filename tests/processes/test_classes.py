@@ -369,6 +369,60 @@ def test_in_a_dag_of_a_call_its_functions_have_their_bare_names():
     assert builds(5).get(LIMIT) == (90, 4)
 
 
+def test_a_call_rolls_back_to_the_version_that_it_was_told():
+    @cb.function
+    def deploys():
+        good = cb.function(lambda: "good", name="deployed").version
+        bad = cb.up().function(lambda: "bad", name="deployed")
+        assert list(bad.versions())[-2:] == [good, bad.version] == [good, good + 1]
+        bad.rollback(good)
+
+    for earlier in ("first", "second"):
+        cb.function(lambda earlier=earlier: earlier, name="deployed")
+    deploys().get(LIMIT)
+    assert cb.get_function("deployed")().get(LIMIT) == "good"
+
+
+def test_namesakes_that_one_call_makes_are_two_in_a_dag_and_a_redefinition_is_followed():
+    @cb.function
+    def builds():
+        class One:
+            def step(x):
+                return x + 1
+
+        class Other:
+            def step(x):
+                return x * 10
+
+        def last(x):
+            return x
+
+        built = cb.dag("built", cb.function(One.step) >> cb.function(Other.step) >> cb.function(last))
+        before = built(1).get()
+
+        @cb.function
+        def last(x):
+            return -x
+
+        return before, built(1).get()
+
+    assert builds().get(LIMIT) == (20, -20)
+
+
+def test_an_instance_finds_by_name_what_its_init_has_made():
+    class Keeper:
+        def __init__(self):
+            @cb.function
+            def of_init(x):
+                return x + 1
+
+        def run(self, x):
+            return cb.get_function("of_init")(x).get()
+
+    keeper = cb.function(Keeper)
+    assert [keeper(x).get(LIMIT) for x in range(3)] == [1, 2, 3]
+
+
 def test_a_copy_that_a_call_has_made_is_its_own():
     job = cb.function(lambda i: cb.function(times(i)).copy("x" * 250)(1).get(), name="job")
     assert cb.gather(job.map(range(40)), timeout=LIMIT) == list(range(40))

@@ -599,6 +599,23 @@ def test_a_function_that_has_captured_a_dag_is_replayed_unless_it_calls_that(tmp
     with cb.record(tmp_path / "r"):
         futures = [may_call(0), may_call(1)]
         assert cb.gather(futures) == [0, 2]
+        (gives := cb.function(lambda: pipe, name="gives")()).get()
     assert cb.replay(futures[0]) == 0
+    assert cb.replay(gives)(1).get() == 2
     with pytest.raises(RecordError, match="`cloudburst` parameter"):
         cb.replay(futures[1])
+
+
+def test_the_functions_of_a_module_that_a_replay_imports_are_known_afterwards(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "thrice.py").write_text(
+        "import cloudburst_nb as cb\n@cb.function\ndef triple(x): return 3 * x"
+    )
+    monkeypatch.syspath_prepend(tmp_path)
+    with cb.record(tmp_path / "r"):
+        (future := cb.function(lambda: __import__("thrice") and 1, name="imports")()).get()
+    assert "thrice" not in sys.modules
+    assert cb.replay(future) == 1
+    del sys.modules["thrice"]
+    assert cb.get_function("triple")(2).get() == 6

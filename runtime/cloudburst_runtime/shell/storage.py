@@ -36,6 +36,8 @@ MAP_BYTES_MIN = 1 << 30
 """The file may become so large before the map, which only takes addresses, must grow."""
 MAP_ONE_IN = 16
 """But beyond the file it takes at first no more of the addresses that there are (``ulimit -v``)."""
+LIMIT_SHARE = 0.75
+"""Unless its limit is within this share of them."""
 PAGE_BYTES = 4096
 PID_BYTES_MAX = 20
 SLACK_BYTES = 1 << 22
@@ -111,6 +113,8 @@ class LmdbStorage:
         size = os.path.getsize(path) if os.path.exists(path) else 0
         limit = self._bytes_max + SLACK_BYTES if self._bytes_max is not None else 0
         ahead_max = memory.addresses() // MAP_ONE_IN
+        if limit <= memory.addresses() * LIMIT_SHARE:  # to grow takes room for more than it may have
+            ahead_max = max(ahead_max, limit - size)
         return lmdb.open(
             path,
             map_size=min(max(limit or MAP_BYTES_MIN, 2 * size), size + ahead_max),
