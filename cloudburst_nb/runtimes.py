@@ -162,7 +162,7 @@ def pass_bars() -> None:
 
 
 def is_barred() -> bool:
-    """Whether this thread is."""
+    """Whether this thread is `barred`."""
     return _bar_here() is not None
 
 
@@ -251,9 +251,8 @@ def introduce(made: CloudFunction, is_named: bool = False) -> None:
         made._rename(f"{made.name}_of_{_executor()}")  # other executors run the same definition
     with state.lock:
         former = state.known.get(made.name)
-        _take_name(
-            made, former if former is not None and _are_two(former._packed, made._packed, is_named) else None
-        )
+        are_two = former is not None and _are_two(former._packed, made._packed, is_named)
+        _take_name(made, former if are_two else None)
 
 
 def _take_name(made: CloudFunction, former: CloudFunction | None) -> None:

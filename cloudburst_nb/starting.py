@@ -118,9 +118,9 @@ def up(
         Give each call its own random numbers, for ``random``, ``numpy.random`` and PyTorch on the CPU, that
         follow from this whole number and from which call of its client it is: the same in each run, with
         however many executors. So two clients draw the same, as do two ``cloudburst-nb call``.
-        Calls that a function makes follow from its own numbers' seed. An ``__init__`` draws by the name and
-        version of its class; so otherwise in each run if a ``state_dir`` goes on counting versions, or a
-        function has defined the class.
+        Of a call that a function makes, it counts which of that one's calls it is. An ``__init__`` draws by
+        the name and version of its class: these differ from run to run if a ``state_dir`` goes on counting
+        versions, or if a function has defined the class.
     durability
         With a ``state_dir``, when a put is acknowledged: ``"disk"`` (the default), when it is on disk, or
         ``"memory"``, when the store has it, which begins to write it a tenth of a second later, or sooner if
