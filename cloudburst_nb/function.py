@@ -129,9 +129,9 @@ class CloudFunction(Composable, Generic[P, T_co]):
         """The same once more, not registered."""
         return CloudFunction(self._packed, self._pack_again)
 
-    def _is_in_its_module(self) -> bool:
-        in_module = variables_of(sys.modules.get(self.__module__)).get(getattr(self, "__name__", ""))
-        return in_module is self
+    def _in_module(self) -> Any:
+        """What has its name in its module now."""
+        return variables_of(sys.modules.get(self.__module__)).get(getattr(self, "__name__", ""))
 
     def _publish(self) -> None:
         """It is to be in a DAG, which goes by its name."""
@@ -350,8 +350,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
         newest: Any = runtimes.state.known.get(self.name, self)
         if newest is self or self.__module__ == "__main__":
             return self
-        in_module: Any = variables_of(sys.modules.get(self.__module__)).get(getattr(self, "__name__", ""))
-        return newest if newest is in_module else self
+        return newest if newest is self._in_module() else self
 
     def _fetch_code(self) -> None:
         """Of a function that was looked up by name: its code, from the runtime."""

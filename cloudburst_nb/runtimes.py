@@ -151,7 +151,7 @@ def barred(refuse: Callable[[], NoReturn]) -> Iterator[None]:
     finally:
         state.bars.remove(bar)
         for made in bar.defined:
-            if made._is_in_its_module():
+            if made._in_module() is made:
                 announce(made)
 
 
