@@ -14,11 +14,12 @@ import pytest
 import zmq
 
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.messages import Hello
+from cloudburst_runtime.messages import Exited, Hello
 from cloudburst_runtime.shell import gateway as gateway_module
 from cloudburst_runtime.shell import remote as remote_module
+from cloudburst_runtime.shell.connection import frame
 from cloudburst_runtime.shell.gateway import Gateway
-from cloudburst_runtime.shell.relay import PROTOCOL
+from cloudburst_runtime.shell.relay import PROTOCOL, Report
 from cloudburst_runtime.shell.remote import RemoteHub
 from cloudburst_runtime.shell.ticket import TICKET_NAME, read_ticket, split_address
 from cloudburst_runtime.shell.transport import Hub, bind
@@ -152,6 +153,15 @@ def test_without_any_descriptor_it_refuses_one_channel_and_goes_on(gateway, tick
         dealer.send_multipart([b"O", b"2", b"node"])
         eventually(lambda: gateway.links)
     context.destroy(linger=0)
+
+
+def test_the_end_of_a_store_is_reported_though_the_log_has_no_room(gateway, monkeypatch):
+    supervisor = Mock(wraps=gateway.supervisor, sendall=Mock())
+    with monkeypatch.context() as patch:
+        patch.setattr(gateway, "supervisor", supervisor)
+        patch.setattr(os, "write", Mock(side_effect=OSError(errno.ENOSPC, "No space left on device")))
+        gateway._act_for_store(Report("s2", "its link was lost"))
+    supervisor.sendall.assert_called_once_with(frame(Exited("s2", "its link was lost")))
 
 
 def slow_client(ticket):

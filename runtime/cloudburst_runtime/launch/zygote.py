@@ -52,6 +52,7 @@ from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.clock import make_clock, now_ms
 from cloudburst_runtime.shell.executor import ExecutorProcess
+from cloudburst_runtime.shell.log import log
 from cloudburst_runtime.shell.names import (
     CONFIG_NAME,
     LOCK_NAME,
@@ -246,11 +247,11 @@ class Supervisor:
         if (began := now_ms()) < self.gateway_due:
             return self.gateway_due - began
         if (trouble := self._start_gateway()) is None:
-            _log("the gateway has ended, and another listens")
+            log("the gateway has ended, and another listens")
             self.gateway_failures = 0
             return inf
         if not self.gateway_failures:
-            _log(f"the gateway has ended, and there is no other for now: {trouble.strip()}")
+            log(f"the gateway has ended, and there is no other for now: {trouble.strip()}")
         self.gateway_failures += 1
         pause_ms = GATEWAY_PAUSE_MS * self.gateway_failures + GATEWAY_PAUSE_FACTOR * (now_ms() - began)
         self.gateway_due = now_ms() + pause_ms
@@ -426,7 +427,7 @@ class Supervisor:
                 slate = self.slates.pop(name, None)
                 if slate is not None and (words := slate.last_words()):
                     reason += f": {words}"
-                    _log(f"executor {name} has given up: {words}")
+                    log(f"executor {name} has given up: {words}")
                 running = None if slate is None or is_own_failure(status) else slate.running()
                 self.hub.send(NODE, Exited(name, reason, running))
 
@@ -520,11 +521,6 @@ def _preload(modules: Iterable[str]) -> None:
         except (Exception, SystemExit):  # that must not end the runtime: calls that need it will say so
             traceback.print_exc()
     sharing.prepare()
-
-
-def _log(line: str) -> None:
-    with contextlib.suppress(OSError):  # the disk may be full
-        os.write(2, f"{line}\n".encode(errors="replace"))
 
 
 def _report(pipe: int, trouble: str) -> None:

@@ -40,6 +40,7 @@ from cloudburst_runtime.shell.clock import RuntimeClock, wall_us
 from cloudburst_runtime.shell.connection import Connection, frame
 from cloudburst_runtime.shell.depot import Depot, kept_bytes_max
 from cloudburst_runtime.shell.lag import Lag
+from cloudburst_runtime.shell.log import log
 from cloudburst_runtime.shell.names import GATEWAY_NAME, LAGGING_SUFFIX
 from cloudburst_runtime.shell.relay import (
     CHUNK_BYTES,
@@ -329,7 +330,7 @@ class Gateway:
         elif isinstance(effect, Unlisten):
             self._unlisten(effect)
         else:
-            os.write(2, f"the store {effect.name} has left or was given up: {effect.reason}\n".encode())
+            log(f"the store {effect.name} has left or was given up: {effect.reason}")
             with contextlib.suppress(OSError):  # the supervisor is gone, and all is about to end
                 self.supervisor.sendall(frame(Exited(effect.name, effect.reason)))
 

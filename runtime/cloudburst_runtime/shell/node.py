@@ -32,6 +32,7 @@ from cloudburst_runtime.shell.clock import RuntimeClock, now_ms, wall_us
 from cloudburst_runtime.shell.disks import open_node, open_scratch
 from cloudburst_runtime.shell.holding import HOLDING, RETURNING, as_store
 from cloudburst_runtime.shell.leaving import marks_in
+from cloudburst_runtime.shell.log import log
 from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.names import UNSAVED_STATUS
 from cloudburst_runtime.shell.payloads import Payloads
@@ -129,7 +130,7 @@ def run_node(
         os._exit(1)
     report("")
     for line in [] if found is None else found.said:
-        os.write(2, f"{line}\n".encode())
+        log(line)
     replica.share = for_store(directory, NODE, config)
     node = NodeCore(config, replica, random.Random().random, found, partial(_own_store, hub))
     node.scheduler.pool.is_calling = board.names

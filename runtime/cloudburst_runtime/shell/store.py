@@ -30,6 +30,7 @@ from cloudburst_runtime.shell.disks import (
     within_memory,
 )
 from cloudburst_runtime.shell.holding import HOLDING, as_store
+from cloudburst_runtime.shell.log import log
 from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.names import NO_ROOM_STATUS, UNSAVED_STATUS
 from cloudburst_runtime.shell.spill import for_store
@@ -126,4 +127,4 @@ def _inherit(config: Config, disk: Disk, replica: ReplicaCore, estates: Iterable
         except StorageError as error:
             disk.found.said.append(f"what the store {name} has left cannot be taken over now: {error}")
     for line in disk.found.said:
-        os.write(2, f"{line}\n".encode())
+        log(line)
